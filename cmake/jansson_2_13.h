@@ -12,7 +12,7 @@
 
 /* Returns a NUL-terminated copy of `key`, which the caller frees. If the key contains a NUL or
    memory runs out, it returns NULL, which Jansson refuses as a key. */
-static inline char *gm_jansson_key(const char *key, size_t size_bytes)
+static inline char *gm_jansson_key_copy(const char *key, size_t size_bytes)
 {
     char *copy = memchr(key, '\0', size_bytes) == NULL ? calloc(1, size_bytes + 1) : NULL;
     return copy == NULL ? NULL : memcpy(copy, key, size_bytes);
@@ -20,7 +20,7 @@ static inline char *gm_jansson_key(const char *key, size_t size_bytes)
 
 static inline json_t *json_object_getn(const json_t *object, const char *key, size_t size_bytes)
 {
-    char *copy = gm_jansson_key(key, size_bytes);
+    char *copy = gm_jansson_key_copy(key, size_bytes);
     json_t *value = json_object_get(object, copy);
     free(copy);
     return value;
@@ -29,7 +29,7 @@ static inline json_t *json_object_getn(const json_t *object, const char *key, si
 static inline int json_object_setn_new(json_t *object, const char *key, size_t size_bytes,
                                        json_t *value)
 {
-    char *copy = gm_jansson_key(key, size_bytes);
+    char *copy = gm_jansson_key_copy(key, size_bytes);
     const int result = json_object_set_new(object, copy, value);
     free(copy);
     return result;
@@ -43,7 +43,7 @@ static inline int json_object_setn(json_t *object, const char *key, size_t size_
 
 static inline int json_object_deln(json_t *object, const char *key, size_t size_bytes)
 {
-    char *copy = gm_jansson_key(key, size_bytes);
+    char *copy = gm_jansson_key_copy(key, size_bytes);
     const int result = json_object_del(object, copy);
     free(copy);
     return result;

@@ -14,7 +14,7 @@
 /* Reads one element of the KV cache, whose rows hold `cols` keys followed by as many values. Under
    the tensor-core profiles (`tc` != 0) the cache is bf16, since tensor cores round to that
    anyway. */
-GM_FN float gm_cache_at(GM_GLOBAL const void *cache, gm_u64 at, const gm_u32 tc)
+GM_FN float gm_kv_cache_read(GM_GLOBAL const void *cache, gm_u64 at, const gm_u32 tc)
 {
     return tc != 0 ? gm_bits_f32((gm_u32)((GM_GLOBAL const unsigned short *)cache)[at] << 16)
                    : ((GM_GLOBAL const float *)cache)[at];
@@ -64,7 +64,7 @@ GM_FN void gm_cached_score_item(gm_u64 count, GM_GLOBAL const float *q, GM_GLOBA
     struct gm_products sum;
     gm_products_begin(&sum, tc);
     for (gm_u32 d = 0; d < head_dim; d++)
-        gm_products_term(&sum, d, q[query * head_dim + d], gm_cache_at(cache, at + d, tc), tc);
+        gm_products_term(&sum, d, q[query * head_dim + d], gm_kv_cache_read(cache, at + d, tc), tc);
     scores[query * keys + key] = gm_products_end(&sum, tc) * scale;
 }
 
@@ -118,7 +118,7 @@ GM_FN void gm_cached_value_item(gm_u64 count, GM_GLOBAL const float *weights,
     gm_products_begin(&sum, tc);
     for (gm_u32 j = span.first; j < span.end; j++)
         gm_products_term(&sum, j, weights[query * keys + j],
-                         gm_cache_at(cache, gm_span_row(&span, j) * 2 * cols + col, tc), tc);
+                         gm_kv_cache_read(cache, gm_span_row(&span, j) * 2 * cols + col, tc), tc);
     o[query * head_dim + d] =
         span.end == 0 ? 0.0f : gm_f32_canonical(GM_DIV(gm_products_end(&sum, tc), sums[query]));
 }

@@ -28,7 +28,7 @@ GM_FN void gm_line_store(const float *line, gm_u64 n, GM_GLOBAL float *to, gm_u6
 GM_FN void gm_line_decay(float *line, gm_u64 n, float decay)
 {
     for (gm_u64 i = 0; i < n; i++)
-        line[i] = gm_delta_decayed(line[i], decay);
+        line[i] = gm_delta_decay_apply(line[i], decay);
 }
 
 GM_FN void gm_line_add(float *line, gm_u64 n, GM_GLOBAL const float *x, float factor)
@@ -79,10 +79,10 @@ GM_FN void gm_delta_column_forward(struct gm_delta z, struct gm_delta_span span,
 
 /* Runs the backward pass over a chunk for `d`, column j of the state's gradient, and writes that
    column of dv. */
-GM_FN void gm_delta_column_back(struct gm_delta z, struct gm_delta_span span, gm_u64 j, float *d,
-                                GM_GLOBAL const float *q, GM_GLOBAL const float *k,
-                                GM_GLOBAL const float *d_o, GM_GLOBAL const float *factors,
-                                GM_GLOBAL float *dv)
+GM_FN void gm_delta_column_backward(struct gm_delta z, struct gm_delta_span span, gm_u64 j,
+                                    float *d, GM_GLOBAL const float *q, GM_GLOBAL const float *k,
+                                    GM_GLOBAL const float *d_o, GM_GLOBAL const float *factors,
+                                    GM_GLOBAL float *dv)
 {
     for (gm_u64 row = span.end; row-- > span.first;) {
         gm_u64 key = gm_delta_key_at(z, row, span.head);
@@ -206,10 +206,10 @@ GM_FN void gm_delta_decay_grads(struct gm_delta z, struct gm_delta_span span,
             continue;
         float decay = factors[gate + t * step];
         for (gm_u64 s = 0; s <= t; s++)
-            read[s] = gm_delta_decayed(read[s] + terms[t * GM_DELTA_TERMS + s], decay);
+            read[s] = gm_delta_decay_apply(read[s] + terms[t * GM_DELTA_TERMS + s], decay);
         float sum = read[0];
         for (gm_u64 s = 0; s < t; s++)
-            sum = gm_delta_decayed(sum, factors[gate + s * step]) + read[1 + s];
+            sum = gm_delta_decay_apply(sum, factors[gate + s * step]) + read[1 + s];
         dgates[gate + t * step] =
             gm_f32_canonical(gm_f32_select((gm_u32)(decay == 0.0f), 0.0f, sum));
     }
@@ -270,7 +270,7 @@ GM_KERNEL void gm_k_delta_rule_grad_v(gm_u64 count, GM_GLOBAL const float *q,
          c++) {
         struct gm_delta_span span = gm_delta_span_of(z, gm_delta_chunk_reversed(z, c), head);
         gm_line_store(d, key_dim, dstates + gm_delta_state_at(z, c, head) + j, value_dim);
-        gm_delta_column_back(z, span, j, d, q, k, d_o, factors, dv);
+        gm_delta_column_backward(z, span, j, d, q, k, d_o, factors, dv);
     }
 }
 

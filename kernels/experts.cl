@@ -12,7 +12,7 @@
 
 /* Returns a sort key for an expert's logit. NaN is the greatest, both zeros are equal, and the
    lower index wins a tie. The key's low 32 bits are the index's complement. */
-GM_FN gm_u64 gm_route_key(float logit, gm_u32 index)
+GM_FN gm_u64 gm_route_sort_key(float logit, gm_u32 index)
 {
     const gm_u32 bits = gm_f32_bits(gm_f32_canonical(logit + 0.0f));
     return (gm_u64)(bits >> 31 ? ~bits : bits | 0x80000000u) << 32 | ~index;
@@ -25,7 +25,7 @@ GM_FN gm_u64 gm_route_next_best(GM_GLOBAL const float *x, gm_u32 experts, gm_u64
 {
     gm_u64 best = 0;
     for (gm_u32 e = 0; e < experts; e++) {
-        const gm_u64 key = gm_route_key(x[e], e);
+        const gm_u64 key = gm_route_sort_key(x[e], e);
         best = key < last && key > best ? key : best;
     }
     return best;
@@ -112,8 +112,8 @@ GM_FN float gm_expert_weight(GM_EXPERT_PARAMS, gm_u64 row, gm_u64 col, gm_u64 k)
     return gm_matrix_element_as_f32(w, (gm_u64)index[row] * n * terms + within, format);
 }
 
-GM_FN void gm_expert_element(GM_GLOBAL const float *a, GM_EXPERT_PARAMS, gm_u64 row, gm_u64 col,
-                             const gm_u32 tc)
+GM_FN void gm_expert_matmul_element(GM_GLOBAL const float *a, GM_EXPERT_PARAMS, gm_u64 row,
+                                    gm_u64 col, const gm_u32 tc)
 {
     struct gm_products sum;
     a += row / share * terms;
@@ -127,14 +127,14 @@ GM_KERNEL void gm_k_expert_matmul(gm_u64 count, GM_GLOBAL const float *a,
                                   GM_EXPERT_PARAMS GM_ITEM_PARAMS)
 {
     if (GM_ID(0) < count)
-        gm_expert_element(a, GM_EXPERT_GIVEN, GM_ID(1), GM_ID(0), 0);
+        gm_expert_matmul_element(a, GM_EXPERT_GIVEN, GM_ID(1), GM_ID(0), 0);
 }
 
 GM_KERNEL void gm_k_expert_matmul_tc(gm_u64 count, GM_GLOBAL const float *a, GM_EXPERT_PARAMS,
                                      gm_u32 tc GM_ITEM_PARAMS)
 {
     if (GM_ID(0) < count)
-        gm_expert_element(a, GM_EXPERT_GIVEN, GM_ID(1), GM_ID(0), tc);
+        gm_expert_matmul_element(a, GM_EXPERT_GIVEN, GM_ID(1), GM_ID(0), tc);
 }
 
 /* The expert matmul for the int8/1 profile, where `a` is already quantized. The weights are

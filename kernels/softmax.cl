@@ -20,7 +20,7 @@ GM_KERNEL void gm_k_softmax_stats(gm_u64 count, GM_GLOBAL const float *x, GM_GLO
 
 /* Returns the normalizer for a row whose exponentials sum to l: softmax divides by l, and
    log-softmax subtracts log(l). */
-GM_FN float gm_softmax_norm(float l, gm_u32 is_log)
+GM_FN float gm_softmax_normalizer(float l, gm_u32 is_log)
 {
     return is_log ? gm_f32_log(l) : l;
 }
@@ -38,7 +38,7 @@ GM_KERNEL void gm_k_softmax(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL co
     gm_u64 row = GM_ID(1);
     gm_u64 at = row * n + i;
     if (i < count)
-        y[at] = gm_softmax_output(x[at], m[row], gm_softmax_norm(l[row], is_log), is_log);
+        y[at] = gm_softmax_output(x[at], m[row], gm_softmax_normalizer(l[row], is_log), is_log);
 }
 
 GM_FN float gm_softmax_grad_sum(GM_GLOBAL const float *y, GM_GLOBAL const float *dy, gm_u64 n,

@@ -57,8 +57,8 @@ static void attention_case_make(struct gm_case *c)
     gm_case_attr_f32(c, 0.088f);
 }
 
-static enum gm_status cell_print(struct gm_device *device, enum gm_op op, size_t row,
-                                 struct gm_error *err)
+static enum gm_status attention_time_print(struct gm_device *device, enum gm_op op, size_t row,
+                                           struct gm_error *err)
 {
     struct gm_case c;
     double best_ms = 1e9;
@@ -81,8 +81,8 @@ static enum gm_status table_print(struct gm_device *device, struct gm_error *err
     (void)printf("| rows | attention | its gradient |\n|---|---|---|\n");
     for (size_t row = 0; row < sizeof ROWS / sizeof *ROWS; row++) {
         (void)printf("| %s |", ROWS[row].name);
-        GM_TRY(cell_print(device, GM_OP_ATTENTION, row, err));
-        GM_TRY(cell_print(device, GM_OP_ATTENTION_GRAD, row, err));
+        GM_TRY(attention_time_print(device, GM_OP_ATTENTION, row, err));
+        GM_TRY(attention_time_print(device, GM_OP_ATTENTION_GRAD, row, err));
         (void)printf("\n");
     }
     return GM_OK;

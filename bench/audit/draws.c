@@ -66,8 +66,8 @@ static enum gm_status fake_input_fill(void *ctx, uint32_t leaf, const struct gm_
 }
 
 /* Recomputes a tile as a real audit does, stage by stage if it is split into stages. */
-static enum gm_status recompute(const struct gm_program *program, const struct gm_audit_tile *tile,
-                                struct gm_error *err)
+static enum gm_status tile_recompute(const struct gm_program *program,
+                                     const struct gm_audit_tile *tile, struct gm_error *err)
 {
     const gm_value value = program->nodes[tile->node].output_first + tile->output;
     const struct gm_cone_stages stages = gm_cone_stages(program, value, tile->chunk, tile->strip);
@@ -125,7 +125,7 @@ static enum gm_status audit_measure(const struct bench *b,
     enum gm_status status = GM_OK;
     if (f->checks < CHECKS_MAX) {
         for (uint32_t i = 0; i < shape.tiles.count && status == GM_OK; i++)
-            status = recompute(b->program, &shape.tiles.tiles[i], err);
+            status = tile_recompute(b->program, &shape.tiles.tiles[i], err);
         f->check_s += cpu_s() - start_s;
         f->checks++;
     }
@@ -180,7 +180,8 @@ static bool is_output(const struct gm_program *program, gm_value value)
     return false;
 }
 
-static enum purpose purpose_of(const struct gm_program *program, const struct gm_audit_tile *tile)
+static enum purpose audit_purpose_of(const struct gm_program *program,
+                                     const struct gm_audit_tile *tile)
 {
     if (!tile->for_outputs)
         return WORK;
@@ -198,7 +199,7 @@ static enum gm_status breakdown_add(struct split *split, const struct gm_answer_
         for (uint32_t i = 0; i < shape->tiles.count && status == GM_OK; i++) {
             const struct gm_audit_tile *tile = &shape->tiles.tiles[i];
             const uint64_t before = needs.chunk_count;
-            if (purpose_of(program, tile) == purpose)
+            if (audit_purpose_of(program, tile) == purpose)
                 status = gm_audit_needs_add_tile(&needs, &shape->view, tile, NULL);
             split->chunks[purpose][(uint8_t)program->nodes[tile->node].op] +=
                 (double)((needs.chunk_count - before) * GM_TILE_BYTES);
@@ -256,8 +257,8 @@ static void breakdown_print(const struct bench *b)
 
 /* Returns the share of a tensor's tiles that are too expensive to audit, from an evenly spaced
    sample. */
-static double expensive_share(const struct gm_program *program, struct gm_audit_tile tile,
-                              enum gm_challenge_draw draw)
+static double unauditable_tile_share(const struct gm_program *program, struct gm_audit_tile tile,
+                                     enum gm_challenge_draw draw)
 {
     const gm_value value = program->nodes[tile.node].output_first + tile.output;
     const uint64_t chunks = gm_region_chunk_count(&program->values[value]);
@@ -272,7 +273,7 @@ static double expensive_share(const struct gm_program *program, struct gm_audit_
     return count / (double)places;
 }
 
-static void expensive_print(const struct gm_program *program)
+static void unauditable_tiles_print(const struct gm_program *program)
 {
     (void)printf("| value | shape | too expensive with a trail | and the outputs |\n");
     for (uint32_t n = 0; n < program->node_count; n++) {
@@ -282,13 +283,13 @@ static void expensive_print(const struct gm_program *program)
             char shape[GM_TENSOR_TEXT_CHARS];
             if (!gm_audit_committed(program, n, j))
                 continue;
-            const double share = expensive_share(program, tile, GM_CHALLENGE_BY_TRAIL);
+            const double share = unauditable_tile_share(program, tile, GM_CHALLENGE_BY_TRAIL);
             if (share == 0)
                 continue;
             (void)printf(
                 "| %s.%u | %s | %.2f | %.2f |\n", op->name, j,
                 gm_tensor_desc_text(shape, &program->values[program->nodes[n].output_first + j]),
-                share, expensive_share(program, tile, GM_CHALLENGE_BY_OUTPUTS));
+                share, unauditable_tile_share(program, tile, GM_CHALLENGE_BY_OUTPUTS));
         }
     }
 }
@@ -307,7 +308,7 @@ static void table_print(const struct bench *b)
     row_print(b, "full set", GM_CHALLENGE_FULL_SET, GM_CHALLENGE_BY_OUTPUTS);
     breakdown_print(b);
     (void)fflush(stdout);
-    expensive_print(b->program);
+    unauditable_tiles_print(b->program);
 }
 
 static void lora_setup(struct gm_training *training, uint64_t rank, enum gm_profile profile)

@@ -21,10 +21,12 @@ static enum gm_status alarms_count(struct gm_dataset *dataset, uint64_t orders,
     bool own, differs;
     if (samples < 2)
         return gm_error_set(err, GM_INVALID, "the file has only one sample");
-    GM_TRY(gm_held_out_differs(&(struct gm_samples){.data = *dataset}, held, &own, err));
+    GM_TRY(
+        gm_held_out_distribution_differs(&(struct gm_samples){.data = *dataset}, held, &own, err));
     for (uint64_t seed = 0; seed < orders; seed++) {
         GM_TRY(gm_held_out_draw(dataset, held, seed, err));
-        GM_TRY(gm_held_out_differs(&(struct gm_samples){.data = *dataset}, held, &differs, err));
+        GM_TRY(gm_held_out_distribution_differs(&(struct gm_samples){.data = *dataset}, held,
+                                                &differs, err));
         alarms += differs;
     }
     (void)printf("%" PRIu64 " samples; as they are: %s; false alarms: %" PRIu64 " of %" PRIu64 "\n",
@@ -32,7 +34,8 @@ static enum gm_status alarms_count(struct gm_dataset *dataset, uint64_t orders,
     return GM_OK;
 }
 
-static enum gm_status measure(char **argv, struct gm_blob_store *store, struct gm_error *err)
+static enum gm_status dataset_alarms_measure(char **argv, struct gm_blob_store *store,
+                                             struct gm_error *err)
 {
     struct gm_model_files model;
     struct gm_text_facts facts;
@@ -60,7 +63,7 @@ int main(int argc, char **argv)
     if (status == GM_OK)
         status = gm_blob_store_open(scratch, 0, &store, &err);
     if (status == GM_OK)
-        status = measure(argv, store, &err);
+        status = dataset_alarms_measure(argv, store, &err);
     gm_blob_store_close(store);
     if (scratch != NULL)
         gm_scratch_remove(scratch);

@@ -46,8 +46,8 @@ static void case_inputs_make(struct gm_case *c)
     gm_case_attr(c, KEY_HEADS);
 }
 
-static enum gm_status measure(struct gm_device *device, enum gm_op op, uint64_t tokens,
-                              struct gm_error *err)
+static enum gm_status op_speed_print(struct gm_device *device, enum gm_op op, uint64_t tokens,
+                                     struct gm_error *err)
 {
     struct gm_case c;
     double best_ms = 0;
@@ -74,7 +74,7 @@ int main(int argc, char **argv)
     enum gm_status status =
         gm_device_open("cpu", &(struct gm_device_options){.thread_count = 1}, &device, &err);
     for (int op = GM_OP_DELTA_RULE; status == GM_OK && op <= GM_OP_DELTA_RULE_GRAD_GATES; op++)
-        status = measure(device, (enum gm_op)op, tokens, &err);
+        status = op_speed_print(device, (enum gm_op)op, tokens, &err);
     if (status != GM_OK)
         (void)fprintf(stderr, "%s\n", err.text);
     if (device != NULL)

@@ -106,7 +106,8 @@ static double computed_share(const struct market *market, const struct provider 
 
 /* Draws whether an audit catches the provider in this epoch. Every result is audited: skipped tiles
    are found if the audit samples one, and a wholly fake result is always found. */
-static bool is_caught(struct market *market, const struct provider *one, double well, double tasks)
+static bool is_caught_by_audit(struct market *market, const struct provider *one, double well,
+                               double tasks)
 {
     const double wrong = 1 - well;
     const double passes = one->strategy == GREEDY_RARELY ? 1 - wrong : pow(1 - wrong, TILES);
@@ -115,7 +116,7 @@ static bool is_caught(struct market *market, const struct provider *one, double 
 
 /* Bans a cheater. Its escrowed pay is refunded, half of its stake is burnt (the least that the
    broker takes), and its device returns under a new key without a stake. */
-static void punish(struct market *market, struct provider *one)
+static void cheater_ban(struct market *market, struct provider *one)
 {
     const uint64_t kept = one->bond / 2;
     one->profit -= (double)(one->bond - kept);
@@ -161,8 +162,8 @@ static void provider_epoch_run(struct market *market, struct provider *one, doub
     gm_broker_escrow_hold(&one->escrow, (uint64_t)pay, market->unix_ms);
     if (market->price > START_PRICE)
         one->wanted += (uint64_t)(pay * fmin(1, (double)market->price / (double)START_PRICE - 1));
-    if (is_caught(market, one, well, tasks))
-        punish(market, one);
+    if (is_caught_by_audit(market, one, well, tasks))
+        cheater_ban(market, one);
     escrow_release(market, one);
 }
 
@@ -194,7 +195,7 @@ static void market_open(struct market *market, uint64_t seed)
 
 /* Returns an epoch's demand, in units of what one provider does in an epoch. It is lower on
    weekends and at higher prices, and 60 % higher in the second half of the year. */
-static double demand(struct market *market, uint64_t day)
+static double epoch_demand_draw(struct market *market, uint64_t day)
 {
     const double level = (day % 7 < 5 ? 0.55 : 0.3) * (day < DAYS / 2 ? 1 : 1.6);
     const double wish = pow((double)START_PRICE / (double)market->price, 0.8);
@@ -214,7 +215,7 @@ static void market_epoch_run(struct market *market, uint64_t day, struct sums *s
         offers[i] = (double)market->providers[i].cost < (double)market->price * net;
         able += offers[i];
     }
-    market->backlog += demand(market, day) + 1; /* PUSHER buys the extra unit. */
+    market->backlog += epoch_demand_draw(market, day) + 1; /* PUSHER buys the extra unit. */
     market->providers[PUSHER].profit -= (double)market->price;
     const double done = fmin(market->backlog, able);
     market->backlog -= done;

@@ -40,7 +40,8 @@ static double now_s(void)
     return (double)time.tv_sec + ((double)time.tv_nsec * 1e-9);
 }
 
-static double pass_s(const uint64_t *words, size_t count, size_t threads, size_t streams)
+static double memory_read_time_s(const uint64_t *words, size_t count, size_t threads,
+                                 size_t streams)
 {
     struct part parts[THREADS_MAX];
     const double start_s = now_s();
@@ -55,7 +56,7 @@ static double pass_s(const uint64_t *words, size_t count, size_t threads, size_t
     return now_s() - start_s;
 }
 
-static int compare(const void *a, const void *b)
+static int compare_doubles(const void *a, const void *b)
 {
     return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
 }
@@ -76,8 +77,8 @@ int main(int argc, char **argv)
     for (size_t streams = 1; streams <= 4; streams *= 2) {
         double times_s[PASSES];
         for (size_t i = 0; i < PASSES; i++)
-            times_s[i] = pass_s(words, size_bytes / sizeof *words, threads, streams);
-        qsort(times_s, PASSES, sizeof *times_s, compare);
+            times_s[i] = memory_read_time_s(words, size_bytes / sizeof *words, threads, streams);
+        qsort(times_s, PASSES, sizeof *times_s, compare_doubles);
         const double rate = (double)size_bytes / times_s[PASSES / 2] * 1e-9;
         best = rate > best ? rate : best;
     }

@@ -48,7 +48,7 @@ static bool answers_read(const struct gm_composed *job, const struct gm_recipe *
 static void step_print(const struct gm_composed *job, const struct gm_feed *feed)
 {
     const struct gm_recipe *recipe = &job->recipe, own = gm_feed_recipe(recipe, feed);
-    const struct gm_feed_cost cost = gm_feed_cost(recipe, &job->programs);
+    const struct gm_feed_cost cost = gm_feed_cost_compute(recipe, &job->programs);
     const struct gm_packed_shape shape =
         feed->shard_class > 0 ? recipe->classes[feed->shard_class - 1].shape
                               : (struct gm_packed_shape){.rows = gm_feed_task_rows(recipe),
@@ -67,7 +67,7 @@ static void step_print(const struct gm_composed *job, const struct gm_feed *feed
            shape.distinct);
     for (uint32_t task = 0; task < feed->rollout_count; task++)
         printf("%s\"%u,%u,0,0\"", task > 0 ? ", " : "", gm_feed_task_rows(recipe),
-               gm_lengths_positions(&own, task));
+               gm_lengths_task_seq_length(&own, task));
     printf("]}\n");
 }
 
@@ -90,7 +90,8 @@ static enum gm_status steps_print(const struct gm_composed *job, struct gm_error
     for (uint32_t i = 0; status == GM_OK && answers_read(job, &recipe, i, &step); i++) {
         struct gm_buf rows;
         gm_buf_init(&rows, SIZE_MAX);
-        gm_lengths_count(&recipe, (const uint8_t *)step.prompts, step.answers, step.lengths);
+        gm_lengths_compute_from_answers(&recipe, (const uint8_t *)step.prompts, step.answers,
+                                        step.lengths);
         status = gm_composed_rows_make(job, &step.rollouts, &feed, &rows, err);
         gm_buf_fini(&rows);
         if (status == GM_OK)

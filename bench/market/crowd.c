@@ -59,7 +59,7 @@ static double now_ms(void)
     return (double)gm_clock_monotonic_ns() / 1e6;
 }
 
-static void time_note(struct times *times, double since_ms)
+static void elapsed_time_record(struct times *times, double since_ms)
 {
     const size_t at = atomic_fetch_add(&times->count, 1);
     if (at < TIMES_MAX)
@@ -123,7 +123,7 @@ static void lease_cycle_run(const struct worker *worker)
     const double since_ms = now_ms();
     request_retry(worker->client, GM_PORT_CONTROL, &question, &reply);
     if (reply.message.type == GM_MESSAGE_LEASE) {
-        time_note(&worker->crowd->leases, since_ms);
+        elapsed_time_record(&worker->crowd->leases, since_ms);
         lease_hold(worker, &reply.message.lease);
     } else if (reply.message.type == GM_MESSAGE_LEASE_NONE) {
         gm_clock_wait_ms(reply.message.lease_none.retry_ms);
@@ -187,10 +187,10 @@ static void status_query_time(struct crowd *crowd, struct gm_client *client)
     memcpy(job.job_ask.job, jobs.data, GM_ID_BYTES);
     gm_reply_fini(&reply);
     request_drop_reply(client, GM_PORT_CONTROL, &job);
-    time_note(&crowd->looks, since_ms);
+    elapsed_time_record(&crowd->looks, since_ms);
 }
 
-static int compare(const void *a, const void *b)
+static int compare_doubles(const void *a, const void *b)
 {
     const double x = *(const double *)a;
     const double y = *(const double *)b;
@@ -202,7 +202,7 @@ static void times_print(const char *what, struct times *times)
     const size_t count = atomic_load(&times->count);
     if (count == 0 || count > TIMES_MAX)
         fail(what, "too few or too many");
-    qsort(times->ms, count, sizeof *times->ms, compare);
+    qsort(times->ms, count, sizeof *times->ms, compare_doubles);
     (void)printf("%s %zu %.2f %.2f\n", what, count, times->ms[count / 2],
                  times->ms[count - 1 - count / 100]);
 }

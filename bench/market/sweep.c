@@ -54,7 +54,7 @@ static enum gm_status sweeps_time(struct gm_broker *broker, struct gm_blob_store
     return GM_OK;
 }
 
-static enum gm_status run(const char *folder, struct gm_error *err)
+static enum gm_status benchmark_run(const char *folder, struct gm_error *err)
 {
     static struct gm_key key;
     static struct gm_broker_config config;
@@ -73,7 +73,7 @@ static enum gm_status run(const char *folder, struct gm_error *err)
 int main(int argc, char **argv)
 {
     struct gm_error err = {.text = "usage: bench_sweep EMPTY_FOLDER"};
-    if (argc == 2 && run(argv[1], &err) == GM_OK)
+    if (argc == 2 && benchmark_run(argv[1], &err) == GM_OK)
         return EXIT_SUCCESS;
     (void)fprintf(stderr, "%s\n", err.text);
     return EXIT_FAILURE;

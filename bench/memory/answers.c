@@ -13,7 +13,7 @@
 
 enum { DRAWS = 3, SAMPLES = 8, PIECE_BYTES = 1 << 20, BAND_BYTES_MAX = 16 << 20 };
 
-static enum gm_status values_tap(void *ctx, const struct gm_tap *tap, struct gm_error *err)
+static enum gm_status fake_values_feed(void *ctx, const struct gm_tap *tap, struct gm_error *err)
 {
     static uint8_t data[BAND_BYTES_MAX];
     const struct gm_audit_needs *needs = ctx;
@@ -50,8 +50,8 @@ static enum gm_status row_print(const struct gm_program *program, uint64_t seq, 
     for (uint32_t i = 0; i < shape.needs.count; i++)
         read_bytes += (double)shape.needs.needs[i].layout.data_bytes;
     const clock_t start = clock();
-    const enum gm_status status =
-        gm_answer_open(&shape.needs, &(struct gm_audit_values){&shape.needs, values_tap}, err);
+    const enum gm_status status = gm_answer_open(
+        &shape.needs, &(struct gm_audit_values){&shape.needs, fake_values_feed}, err);
     (void)getrusage(RUSAGE_SELF, &usage);
     (void)printf("| %u | %u | %.1f | %.0f | %.1f | %.0f |\n", (unsigned)seq, shape.needs.count,
                  read_bytes / 1e9, (double)gm_answer_size(&shape) / 1e6,

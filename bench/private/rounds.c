@@ -66,7 +66,7 @@ static enum gm_status tensor_read(void *ctx, const struct gm_hash *root, uint64_
     return gm_executor_read_part(rounds->executor, root, offset_bytes, out, size_bytes, err);
 }
 
-static struct gm_task_source source_of(struct rounds *rounds)
+static struct gm_task_source task_source_of(struct rounds *rounds)
 {
     return (struct gm_task_source){
         .ctx = rounds, .program = program_read, .read = tensor_read, .data = tensor_read};
@@ -109,7 +109,8 @@ static void site_run(struct rounds *rounds, uint32_t step, uint32_t number)
 {
     const struct gm_recipe *recipe = &rounds->job.recipe;
     const struct gm_task_id id = {GM_TASK_GRADIENT, step, 0, number};
-    const struct gm_site_place place = {rounds->device, source_of(rounds), rounds->executor, NULL};
+    const struct gm_site_place place = {rounds->device, task_source_of(rounds), rounds->executor,
+                                        NULL};
     const bool gone = rounds->dying && step % recipe->site_count == number;
     struct gm_task_result *result = &rounds->results[number];
     struct gm_error err = {.text = ""};
@@ -302,7 +303,7 @@ static void rounds_open(struct rounds *rounds, const char *job, const char *site
     check(gm_blob_store_open(blobs, 0, &rounds->store, &err), &err);
     check(gm_compose(job, GM_COMPOSE_TRAINING, rounds->store, &rounds->job, &err), &err);
     check(gm_device_open("cpu", &options, &rounds->device, &err), &err);
-    const struct gm_task_source source = source_of(rounds);
+    const struct gm_task_source source = task_source_of(rounds);
     check(gm_executor_new(rounds->device, &source, false, &rounds->executor, &err), &err);
     const struct gm_recipe *recipe = &rounds->job.recipe;
     for (uint32_t i = 0; i < recipe->site_count && i < SITES_MAX; i++) {

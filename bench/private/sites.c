@@ -164,9 +164,9 @@ static const struct gm_program *program_get(struct site *site, const struct gm_h
     return crowd->program;
 }
 
-static bool attest(struct site *site, const struct gm_lease_token *lease,
-                   const struct gm_task *task, const struct gm_program *program,
-                   const struct result *result)
+static bool result_attest(struct site *site, const struct gm_lease_token *lease,
+                          const struct gm_task *task, const struct gm_program *program,
+                          const struct result *result)
 {
     struct gm_error err = {.text = ""};
     struct gm_attestation said = {
@@ -225,7 +225,7 @@ static void lease_complete(struct site *site, const struct gm_msg_lease *message
     struct result result = result_make(program, &task);
     const struct gm_blob_source source = {&result, blob_read};
     memcpy(uploaded.uploaded.lease, lease.lease, GM_ID_BYTES);
-    if (attest(site, &lease, &task, program, &result) &&
+    if (result_attest(site, &lease, &task, program, &result) &&
         gm_transfer_put(&site->transfer, lease.lease, result.blobs, result.count, &source, &err) ==
             GM_OK &&
         broker_request(site, &uploaded, GM_MESSAGE_VERDICT))

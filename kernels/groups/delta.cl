@@ -76,8 +76,8 @@ GM_FN gm_u32 gm_head_stage_count(gm_u64 left)
 
 /* Copies one head of `count` tokens to shared memory; the source has `heads` heads per token.
    Unused slots repeat the last token, so that all loads can be in flight at once. */
-GM_FN void gm_head_stage(GM_LOCAL_MEM float *to, GM_GLOBAL const float *from, gm_u64 heads,
-                         gm_u32 count)
+GM_FN void gm_head_tokens_to_local(GM_LOCAL_MEM float *to, GM_GLOBAL const float *from,
+                                   gm_u64 heads, gm_u32 count)
 {
     GM_UNROLL
     for (gm_u32 t = 0; t < GM_HEAD_TOKENS; t++)
@@ -86,8 +86,8 @@ GM_FN void gm_head_stage(GM_LOCAL_MEM float *to, GM_GLOBAL const float *from, gm
 }
 
 /* Copies each token's decay and beta to shared memory, side by side. */
-GM_FN void gm_head_stage_factors(GM_LOCAL_MEM float *to, GM_GLOBAL const float *from, gm_u64 heads,
-                                 gm_u32 count)
+GM_FN void gm_head_factors_to_local(GM_LOCAL_MEM float *to, GM_GLOBAL const float *from,
+                                    gm_u64 heads, gm_u32 count)
 {
     if (GM_LOCAL_ID < 2 * count)
         to[GM_LOCAL_ID] = from[GM_LOCAL_ID * heads];
@@ -118,9 +118,9 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_128(
         gm_u32 count = gm_head_stage_count(t_count - done);
         if (done % GM_DELTA_CHUNK == 0)
             gm_head_store(s, states + gm_delta_state_at(z, chunk, head) + j);
-        gm_head_stage(qs, q + key, key_heads, count);
-        gm_head_stage(ks, k + key, key_heads, count);
-        gm_head_stage(vs, v + gm_delta_value_at(z, row, head), heads, count);
+        gm_head_tokens_to_local(qs, q + key, key_heads, count);
+        gm_head_tokens_to_local(ks, k + key, key_heads, count);
+        gm_head_tokens_to_local(vs, v + gm_delta_value_at(z, row, head), heads, count);
         if (j < count) {
             gm_u64 gate = gm_delta_gate_at(z, row + j, head);
             fs[2 * j] = gm_delta_decay(gates[gate], offsets[row + j]);
@@ -166,10 +166,10 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_grad_v_128(
         gm_u32 count = gm_head_stage_count(t_count - first);
         if (first + count == t_count || (first + count) % GM_DELTA_CHUNK == 0)
             gm_head_store(d, dstates + gm_delta_state_at(z, number, head) + j);
-        gm_head_stage(qs, q + key, key_heads, count);
-        gm_head_stage(ks, k + key, key_heads, count);
-        gm_head_stage(dos, d_o + gm_delta_value_at(z, row, head), heads, count);
-        gm_head_stage_factors(fs, factors + gm_delta_gate_at(z, row, head), heads, count);
+        gm_head_tokens_to_local(qs, q + key, key_heads, count);
+        gm_head_tokens_to_local(ks, k + key, key_heads, count);
+        gm_head_tokens_to_local(dos, d_o + gm_delta_value_at(z, row, head), heads, count);
+        gm_head_factors_to_local(fs, factors + gm_delta_gate_at(z, row, head), heads, count);
         GM_BARRIER();
         for (gm_u32 t = count; t-- > 0;) {
             gm_head_add(d, qs + t * GM_HEAD_DIM, dos[t * GM_HEAD_DIM + j]);
@@ -215,10 +215,10 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_grad_qk_128(
                 gm_delta_state_at(z, back ? gm_delta_chunk_reversed(z, chunk) : chunk, head);
             gm_head_load(line, (back ? dstates : states) + state + i * GM_HEAD_DIM, 1);
         }
-        gm_head_stage(es, e + at, heads, count);
-        gm_head_stage(dos, d_o + at, heads, count);
-        gm_head_stage(dvs, dv + at, heads, count);
-        gm_head_stage_factors(fs, factors + gm_delta_gate_at(z, row, head), heads, count);
+        gm_head_tokens_to_local(es, e + at, heads, count);
+        gm_head_tokens_to_local(dos, d_o + at, heads, count);
+        gm_head_tokens_to_local(dvs, dv + at, heads, count);
+        gm_head_factors_to_local(fs, factors + gm_delta_gate_at(z, row, head), heads, count);
         GM_BARRIER();
         for (gm_u32 t = 0; t < (back ? 0 : count); t++) {
             gm_u64 key = keys + t * key_heads * GM_HEAD_DIM;

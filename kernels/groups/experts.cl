@@ -36,9 +36,10 @@ void gm_k_expert_sort(GM_GLOBAL const gm_u32 *index, GM_GLOBAL gm_u32 *sorted, g
 
 #define GM_EX_PITCH 68u /* the stride in shared memory between consecutive indices along K */
 
-GM_FN void gm_ex_piece_put(GM_LOCAL_MEM float *step, const float v[8], gm_u32 which, gm_u32 turned)
+GM_FN void gm_ex_piece_store(GM_LOCAL_MEM float *step, const float v[8], gm_u32 which,
+                             gm_u32 turned)
 {
-    const struct gm_ex_piece p = gm_ex_piece(which, turned);
+    const struct gm_ex_piece p = gm_ex_piece_position(which, turned);
     GM_UNROLL
     for (gm_u32 j = 0; j < 8; j++)
         step[p.term * GM_EX_PITCH + p.line + j * (turned ? 1 : GM_EX_PITCH)] = v[j];
@@ -46,8 +47,8 @@ GM_FN void gm_ex_piece_put(GM_LOCAL_MEM float *step, const float v[8], gm_u32 wh
 
 /* Accumulates one step of 32 along K, for this thread's eight rows from `row` on and four columns
    from `col` on. */
-GM_FN void gm_ex_compute(float chain[8][4], GM_LOCAL_MEM const float *left,
-                         GM_LOCAL_MEM const float *right, gm_u32 row, gm_u32 col)
+GM_FN void gm_ex_products_accumulate(float chain[8][4], GM_LOCAL_MEM const float *left,
+                                     GM_LOCAL_MEM const float *right, gm_u32 row, gm_u32 col)
 {
     for (gm_u32 k = 0; k < 32 * GM_EX_PITCH; k += GM_EX_PITCH) {
         float a[8], b[4];
@@ -76,13 +77,13 @@ GM_GROUP_KERNEL(128) void gm_k_expert_tiles(GM_GLOBAL const float *a, GM_EX_PARA
         for (gm_u32 which = 0; which < 2; which++) {
             float v[8];
             gm_ex_left_read(v, a, GM_EX_GIVEN, rows, nf4, term, which);
-            gm_ex_piece_put(left, v, which, 0);
+            gm_ex_piece_store(left, v, which, 0);
             gm_ex_right_read(v, GM_EX_GIVEN, &tile, nf4, first, term, which);
-            gm_ex_piece_put(right, v, which, turned);
+            gm_ex_piece_store(right, v, which, turned);
         }
         GM_BARRIER();
         if (row < tile.count)
-            gm_ex_compute(chain, left, right, row, col);
+            gm_ex_products_accumulate(chain, left, right, row, col);
         GM_BARRIER();
         if ((term + 32) % GM_DOT_SEGMENT != 0 && term + 32 < end)
             continue;

@@ -70,8 +70,8 @@ GM_FN void gm_ex_read_eight(float v[8], GM_GLOBAL const unsigned short *x, gm_u6
                             GM_LOCAL_MEM const float *nf4)
 {
     const gm_u32 left = row < rows && col < cols ? cols - col : 0;
-    gm_codes_read(v, x, first + (gm_u64)row * cols + col, left < 8 ? left : 8, cols % 8 == 0,
-                  format, nf4);
+    gm_codes_input_decode(v, x, first + (gm_u64)row * cols + col, left < 8 ? left : 8,
+                          cols % 8 == 0, format, nf4);
 }
 
 /* One step of the matmul covers 32 values of K for 64 rows and 64 columns. Each of the 128 threads
@@ -81,7 +81,7 @@ struct gm_ex_piece {
     gm_u32 line, term; /* the piece's row or column, and its index along K, within the step */
 };
 
-GM_FN struct gm_ex_piece gm_ex_piece(gm_u32 which, gm_u32 turned)
+GM_FN struct gm_ex_piece gm_ex_piece_position(gm_u32 which, gm_u32 turned)
 {
     const gm_u32 at = 128 * which + GM_LOCAL_ID;
     const struct gm_ex_piece along = {at / 4, at % 4 * 8}, across = {at % 8 * 8, at / 8};
@@ -93,7 +93,7 @@ GM_FN void gm_ex_left_read(float v[8], GM_GLOBAL const float *a, GM_EX_PARAMS,
                            gm_u32 term, gm_u32 which)
 {
     (void)w, (void)sorted, (void)y, (void)n, (void)turned, (void)format, (void)experts;
-    const struct gm_ex_piece p = gm_ex_piece(which, 0);
+    const struct gm_ex_piece p = gm_ex_piece_position(which, 0);
     gm_ex_read_eight(v, (GM_GLOBAL const unsigned short *)a, 0, m / share, terms,
                      rows[p.line] / share, term + p.term, GM_WEIGHTS_F32, nf4);
 }
@@ -102,7 +102,7 @@ GM_FN void gm_ex_right_read(float v[8], GM_EX_PARAMS, const struct gm_ex_tile *t
                             GM_LOCAL_MEM const float *nf4, gm_u32 col, gm_u32 term, gm_u32 which)
 {
     (void)sorted, (void)y, (void)m, (void)share, (void)experts;
-    const struct gm_ex_piece p = gm_ex_piece(which, turned);
+    const struct gm_ex_piece p = gm_ex_piece_position(which, turned);
     col += p.line, term += p.term;
     gm_ex_read_eight(v, w, tile->weight_first, turned ? terms : n, turned ? n : terms,
                      turned ? term : col, turned ? col : term, format, nf4);
@@ -110,8 +110,8 @@ GM_FN void gm_ex_right_read(float v[8], GM_EX_PARAMS, const struct gm_ex_tile *t
 
 /* ---- the int8/1 profile: `a` is already quantized, and a tile has 32 columns ---- */
 
-/* The shared memory for one block of 128 values along K. gm_codes_at gives the layout of the
-   quantized values in `a` and `b`. */
+/* The shared memory for one block of 128 values along K. gm_codes_swizzled_offset gives the layout
+   of the quantized values in `a` and `b`. */
 struct gm_ex_block {
     float weights[GM_CODES_LINES * GM_CODES_PITCH];
     gm_u32 a[GM_EX_ROWS * GM_INT8_WORDS], b[GM_CODES_LINES * GM_INT8_WORDS];
@@ -136,13 +136,13 @@ GM_FN void gm_ex_block_fetch(GM_LOCAL_MEM struct gm_ex_block *to, GM_GLOBAL cons
     GM_UNROLL
     for (gm_u32 i = 0; i < 8; i++) {
         const gm_u32 word = gm_codes_word_index(i);
-        to->b[gm_codes_at(item / 4, word / 4) + word % 4] = words[i];
+        to->b[gm_codes_swizzled_offset(item / 4, word / 4) + word % 4] = words[i];
     }
     if (item % 4 == 0)
         to->b_scales[item / 4] = scale;
     for (gm_u32 row = item / 8; row < GM_EX_ROWS; row += 16) {
         const gm_u64 line = to->rows[row] < m ? to->rows[row] / share : 0;
-        *(GM_LOCAL_MEM gm_u4 *)(to->a + gm_codes_at(row, item % 8)) =
+        *(GM_LOCAL_MEM gm_u4 *)(to->a + gm_codes_swizzled_offset(row, item % 8)) =
             ((GM_GLOBAL const gm_u4 *)(a + (line * blocks + block) * GM_INT8_WORDS))[item % 8];
         if (item % 8 == 0)
             to->a_scales[row] = gm_bits_f32(a[gm_int8_scales_at(m / share, blocks, block) + line]);

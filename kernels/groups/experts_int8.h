@@ -15,8 +15,8 @@ GM_FN void gm_ex_codes_multiply(float chain[4][4], GM_LOCAL_MEM const struct gm_
         gm_u32 a[4], b[4];
         GM_UNROLL
         for (gm_u32 i = 0; i < 4; i++) {
-            a[i] = block->a[gm_codes_at(row + i, word / 4) + word % 4];
-            b[i] = block->b[gm_codes_at(col + i, word / 4) + word % 4];
+            a[i] = block->a[gm_codes_swizzled_offset(row + i, word / 4) + word % 4];
+            b[i] = block->b[gm_codes_swizzled_offset(col + i, word / 4) + word % 4];
         }
         GM_UNROLL
         for (gm_u32 e = 0; e < 16; e++) {

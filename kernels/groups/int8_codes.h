@@ -13,8 +13,9 @@
 /* Decodes eight consecutive values of a stored row, of which only `count` exist. `whole` says that
    the row length is a multiple of eight, so that one or two vector loads suffice. `nf4` is the NF4
    table in shared memory, where threads can read different entries at once. */
-GM_FN void gm_codes_read(float v[8], GM_GLOBAL const unsigned short *x, gm_u64 at, gm_u32 count,
-                         gm_u32 whole, gm_u32 format, GM_LOCAL_MEM const float *nf4)
+GM_FN void gm_codes_input_decode(float v[8], GM_GLOBAL const unsigned short *x, gm_u64 at,
+                                 gm_u32 count, gm_u32 whole, gm_u32 format,
+                                 GM_LOCAL_MEM const float *nf4)
 {
     if (count == 8 && whole && format == GM_WEIGHTS_F32) {
         const gm_f4 low = ((GM_GLOBAL const gm_f4 *)x)[at / 4];
@@ -44,9 +45,9 @@ GM_FN void gm_codes_read(float v[8], GM_GLOBAL const unsigned short *x, gm_u64 a
 
 /* Loads a block into shared memory. It has `line_count` rows or columns of `term_count` values
    each, and starts at element `at` of x. */
-GM_FN void gm_codes_fetch(GM_LOCAL_MEM float *tile, GM_GLOBAL const unsigned short *x, gm_u64 at,
-                          gm_u64 cols, gm_u32 line_count, gm_u32 term_count, gm_u32 turned,
-                          gm_u32 format, GM_LOCAL_MEM const float *nf4)
+GM_FN void gm_codes_input_block_load(GM_LOCAL_MEM float *tile, GM_GLOBAL const unsigned short *x,
+                                     gm_u64 at, gm_u64 cols, gm_u32 line_count, gm_u32 term_count,
+                                     gm_u32 turned, gm_u32 format, GM_LOCAL_MEM const float *nf4)
 {
     const gm_u32 rows = turned ? term_count : line_count, width = turned ? line_count : term_count;
     for (gm_u32 round = 0; round < 4; round++) {
@@ -54,7 +55,8 @@ GM_FN void gm_codes_fetch(GM_LOCAL_MEM float *tile, GM_GLOBAL const unsigned sho
         const gm_u32 col = GM_LOCAL_ID % 4 * 8 + (turned ? 0 : 32 * round);
         const gm_u32 left = row < rows && col < width ? width - col : 0;
         float v[8];
-        gm_codes_read(v, x, at + row * cols + col, left < 8 ? left : 8, cols % 8 == 0, format, nf4);
+        gm_codes_input_decode(v, x, at + row * cols + col, left < 8 ? left : 8, cols % 8 == 0,
+                              format, nf4);
         GM_UNROLL
         for (gm_u32 j = 0; j < 8; j++)
             tile[turned ? (col + j) * GM_CODES_PITCH + row : row * GM_CODES_PITCH + col + j] = v[j];
@@ -71,7 +73,7 @@ GM_FN void gm_codes_hadamard_begin(GM_LOCAL_MEM float *tile)
     GM_UNROLL
     for (gm_u32 i = 0; i < 32; i++)
         v[i] = gm_int8_sign_flip(own[i], first | i);
-    gm_int8_transform(v, 32, 1);
+    gm_int8_hadamard(v, 32, 1);
     GM_UNROLL
     for (gm_u32 i = 0; i < 32; i++)
         own[i] = v[i];
@@ -85,14 +87,14 @@ GM_FN gm_u32 gm_codes_word_index(gm_u32 i)
 }
 
 /* Quantizes a block, storing this thread's packed words in `words` and returning their line's
-   scale. The block is given as for gm_codes_fetch, but the counts may exceed its size. `tops` is
-   scratch space for each thread's maximum. */
+   scale. The block is given as for gm_codes_input_block_load, but the counts may exceed its size.
+   `tops` is scratch space for each thread's maximum. */
 GM_FN float gm_codes_quantize(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCAL_MEM gm_i32 *tops,
                               GM_GLOBAL const unsigned short *x, gm_u64 at, gm_u64 cols,
                               gm_u64 line_count, gm_u64 term_count, gm_u32 turned, gm_u32 format,
                               GM_LOCAL_MEM const float *nf4)
 {
-    gm_codes_fetch(
+    gm_codes_input_block_load(
         tile, x, at, cols, line_count < GM_CODES_LINES ? (gm_u32)line_count : GM_CODES_LINES,
         term_count < GM_INT8_BLOCK ? (gm_u32)term_count : GM_INT8_BLOCK, turned, format, nf4);
     GM_BARRIER();
@@ -104,7 +106,7 @@ GM_FN float gm_codes_quantize(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCA
     GM_UNROLL
     for (gm_u32 i = 0; i < 32; i++)
         v[i] = tile[line * GM_CODES_PITCH + i / 8 * 32 + 8 * place + i % 8];
-    gm_int8_transform(v, 32, 8);
+    gm_int8_hadamard(v, 32, 8);
     GM_UNROLL
     for (gm_u32 i = 0; i < 32; i++)
         top = gm_int8_max_magnitude(top, v[i]);
@@ -122,7 +124,7 @@ GM_FN float gm_codes_quantize(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCA
 
 /* Returns the offset in shared memory of a line's vector of four words number `four`. The layout is
    swizzled, so that reading eight lines at once causes no bank conflict. */
-GM_FN gm_u32 gm_codes_at(gm_u32 line, gm_u32 four)
+GM_FN gm_u32 gm_codes_swizzled_offset(gm_u32 line, gm_u32 four)
 {
     return line * GM_INT8_WORDS + (four ^ (line % 8)) * 4;
 }

@@ -22,7 +22,8 @@ struct gm_i8_line {
 
 /* Locates the values and scales of row or column `at` of a quantized operand. An index past the end
    is clamped, and the results computed from it are never stored. */
-GM_FN struct gm_i8_line gm_i8_line(GM_GLOBAL const gm_u32 *x, gm_u32 count, gm_u32 words, gm_u32 at)
+GM_FN struct gm_i8_line gm_i8_line_locate(GM_GLOBAL const gm_u32 *x, gm_u32 count, gm_u32 words,
+                                          gm_u32 at)
 {
     const gm_u64 line = at < count ? at : count - 1;
     const struct gm_i8_line out = {
@@ -65,8 +66,8 @@ GM_FN void gm_i8_operands_load(gm_u32 a[8], gm_u32 b[4], GM_LOCAL_MEM const gm_u
 
 /* Accumulates one step's products. `sums` holds integers with `dots`, and otherwise the bits of
    floats. */
-GM_FN void gm_i8_compute(gm_u32 sums[8][4], GM_LOCAL_MEM const gm_u32 *step, gm_u32 row, gm_u32 col,
-                         const gm_u32 dots)
+GM_FN void gm_i8_products_accumulate(gm_u32 sums[8][4], GM_LOCAL_MEM const gm_u32 *step, gm_u32 row,
+                                     gm_u32 col, const gm_u32 dots)
 {
     GM_UNROLL
     for (gm_u32 k = 0; k < 16; k++) {
@@ -82,8 +83,9 @@ GM_FN void gm_i8_compute(gm_u32 sums[8][4], GM_LOCAL_MEM const gm_u32 *step, gm_
     }
 }
 
-GM_FN void gm_i8_block_end(float chain[8][4], gm_u32 sums[8][4], GM_LOCAL_MEM const gm_u32 *step,
-                           gm_u32 row, gm_u32 col, const gm_u32 dots)
+GM_FN void gm_i8_scaled_sums_add(float chain[8][4], gm_u32 sums[8][4],
+                                 GM_LOCAL_MEM const gm_u32 *step, gm_u32 row, gm_u32 col,
+                                 const gm_u32 dots)
 {
     gm_u32 a[8], b[4];
     gm_i8_operands_load(a, b, step, 16, row, col);
@@ -99,9 +101,9 @@ GM_FN void gm_i8_block_end(float chain[8][4], gm_u32 sums[8][4], GM_LOCAL_MEM co
 /* Adds the accumulators to the output and clears them. They pass through shared memory so that a
    loop can store one row at a time; unrolled, its addresses would not fit in the registers of
    Intel's GPUs. */
-GM_FN void gm_i8_segment_end(float chain[8][4], GM_LOCAL_MEM gm_u32 *steps,
-                             const struct gm_tile_out *out, gm_u32 row, gm_u32 col, gm_u32 begins,
-                             gm_u32 ends)
+GM_FN void gm_i8_accumulators_flush(float chain[8][4], GM_LOCAL_MEM gm_u32 *steps,
+                                    const struct gm_tile_out *out, gm_u32 row, gm_u32 col,
+                                    gm_u32 begins, gm_u32 ends)
 {
     GM_LOCAL_MEM gm_u32 *own = steps + GM_LOCAL_ID;
     GM_BARRIER();
@@ -128,8 +130,8 @@ GM_FN void gm_i8_tile_compute(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps,
     const gm_u32 row = item / 64 * 32 + gm_tile_lane_row(item % 32) * 4;
     const gm_u32 col = item / 32 % 2 * 32 + gm_tile_lane_col(item % 32) * 4;
     const struct gm_i8_line line =
-        item < GM_I8_SIDE ? gm_i8_line(a, m, words, place.row + item)
-                          : gm_i8_line(b, columns, words, place.col + item - GM_I8_SIDE);
+        item < GM_I8_SIDE ? gm_i8_line_locate(a, m, words, place.row + item)
+                          : gm_i8_line_locate(b, columns, words, place.col + item - GM_I8_SIDE);
     const gm_u32 segment = GM_DOT_SEGMENT * GM_INT8_WORDS;
     float chain[8][4] = {{0.0f}};
     gm_u32 sums[8][4] = {{0}}, next[GM_I8_ROWS], done = 0;
@@ -141,12 +143,12 @@ GM_FN void gm_i8_tile_compute(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps,
             GM_BARRIER();
             done += taken;
             gm_i8_fetch(next, &line, done < words ? done : 0, dots);
-            gm_i8_compute(sums, step, row, col, dots);
+            gm_i8_products_accumulate(sums, step, row, col, dots);
             if (done % GM_INT8_WORDS == 0)
-                gm_i8_block_end(chain, sums, step, row, col, dots);
+                gm_i8_scaled_sums_add(chain, sums, step, row, col, dots);
         } while (done < words && done % segment != 0);
-        gm_i8_segment_end(chain, steps, &out, place.row + row, first + place.col + col,
-                          done <= segment, done == words);
+        gm_i8_accumulators_flush(chain, steps, &out, place.row + row, first + place.col + col,
+                                 done <= segment, done == words);
     }
 }
 

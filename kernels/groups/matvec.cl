@@ -82,8 +82,8 @@ struct gm_matvec_window {
 };
 
 /* Decodes the window into shared memory as tile[output][k], with zeros beyond the matrix. */
-GM_FN void gm_matvec_stage(const struct gm_matvec_window *win, gm_u32 format,
-                           GM_LOCAL_MEM const float *nf4, GM_LOCAL_MEM float *tile)
+GM_FN void gm_matvec_tile_load(const struct gm_matvec_window *win, gm_u32 format,
+                               GM_LOCAL_MEM const float *nf4, GM_LOCAL_MEM float *tile)
 {
     /* A row of the window has 16 or 4 runs of eight weights. */
     const gm_u32 shift = win->along_k ? 4 : 2;
@@ -115,21 +115,21 @@ GM_FN void gm_matvec_stage(const struct gm_matvec_window *win, gm_u32 format,
     }
 }
 
-/* Calls gm_matvec_stage with a constant format, so that its loops do not branch on the format for
-   each weight. */
-GM_FN void gm_matvec_stage_any(const struct gm_matvec_window *win, gm_u32 format,
-                               GM_LOCAL_MEM const float *nf4, GM_LOCAL_MEM float *tile)
+/* Calls gm_matvec_tile_load with a constant format, so that its loops do not branch on the format
+   for each weight. */
+GM_FN void gm_matvec_tile_dispatch(const struct gm_matvec_window *win, gm_u32 format,
+                                   GM_LOCAL_MEM const float *nf4, GM_LOCAL_MEM float *tile)
 {
     if (format == GM_WEIGHTS_BF16)
-        gm_matvec_stage(win, GM_WEIGHTS_BF16, nf4, tile);
+        gm_matvec_tile_load(win, GM_WEIGHTS_BF16, nf4, tile);
     else if (format == GM_WEIGHTS_F16)
-        gm_matvec_stage(win, GM_WEIGHTS_F16, nf4, tile);
+        gm_matvec_tile_load(win, GM_WEIGHTS_F16, nf4, tile);
     else if (format == GM_WEIGHTS_NF4)
-        gm_matvec_stage(win, GM_WEIGHTS_NF4, nf4, tile);
+        gm_matvec_tile_load(win, GM_WEIGHTS_NF4, nf4, tile);
     else if (format == GM_WEIGHTS_Q8)
-        gm_matvec_stage(win, GM_WEIGHTS_Q8, nf4, tile);
+        gm_matvec_tile_load(win, GM_WEIGHTS_Q8, nf4, tile);
     else
-        gm_matvec_stage(win, GM_WEIGHTS_F32, nf4, tile);
+        gm_matvec_tile_load(win, GM_WEIGHTS_F32, nf4, tile);
 }
 
 /* Adds one tile's products to the accumulator `chain`. Padding adds 0 * 0, which can change only
@@ -177,7 +177,7 @@ GM_GROUP_KERNEL(128) void gm_k_matvec(GM_GLOBAL const float *x, GM_GLOBAL const 
         win.cols = along_k ? k_end - k : n - output;
         const float term = k + id < k_end ? x[k + id] : 0.0f;
         GM_BARRIER();
-        gm_matvec_stage_any(&win, format, nf4, tile);
+        gm_matvec_tile_dispatch(&win, format, nf4, tile);
         terms[id] = term;
         GM_BARRIER();
         if (id < GM_MATVEC_OUTPUTS)

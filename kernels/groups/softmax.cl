@@ -21,7 +21,7 @@ GM_FN void gm_softmax_row(GM_GLOBAL const float *x, GM_GLOBAL float *y, GM_GLOBA
     gm_u64 first = row * n;
     float best = gm_rows_max(x + first, n, items, room);
     float total = gm_rows_sum(GM_ROWS_EXP, x + first, x + first, best, n, items, room);
-    float norm = gm_softmax_norm(total, is_log);
+    float norm = gm_softmax_normalizer(total, is_log);
     for (gm_u32 i = GM_LOCAL_ID % items; i < n; i += items)
         y[first + i] = gm_softmax_output(x[first + i], best, norm, is_log);
     if (n > 0 && GM_LOCAL_ID % items == 0) {

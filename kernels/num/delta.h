@@ -84,7 +84,7 @@ GM_FN float gm_delta_decay(float log_decay, gm_u32 offset)
 
 /* Returns x * decay. A decay of zero selects +0 instead, so that not even a NaN reaches the next
    packed sample. */
-GM_FN float gm_delta_decayed(float x, float decay)
+GM_FN float gm_delta_decay_apply(float x, float decay)
 {
     return gm_f32_select((gm_u32)(decay == 0.0f), 0.0f, x * decay);
 }

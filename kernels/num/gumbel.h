@@ -20,14 +20,14 @@ GM_FN gm_u64 gm_sample_stream(gm_u32 answer, gm_u32 position)
 /* Returns the Gumbel noise -log(-log(1 - v)), where v is the random word scaled to (0, 1). The
    inner logarithm is corrected for the rounding of 1 - v, so that the noise reaches 22 and rare
    tokens can be drawn. */
-GM_FN float gm_gumbel(gm_u32 word)
+GM_FN float gm_gumbel_noise(gm_u32 word)
 {
     const float v = (float)(word != 0 ? word : 1u) * 0x1p-32f, u = 1.0f - v;
     return -gm_f32_log(u == 1.0f ? v : gm_f32_log(u) * GM_DIV(v, u - 1.0f));
 }
 
-/* Returns a cheap upper bound on gm_gumbel(word), which never exceeds -log(v). */
-GM_FN float gm_gumbel_bound(gm_u32 word)
+/* Returns a cheap upper bound on gm_gumbel_noise(word), which never exceeds -log(v). */
+GM_FN float gm_gumbel_noise_bound(gm_u32 word)
 {
     return 0.7f * (float)(GM_LEADING_ZEROS((gm_u64)(word | 1u)) - 31u);
 }
@@ -54,9 +54,9 @@ GM_FN struct gm_choice gm_sample_choose(GM_GLOBAL const float *x, gm_u32 first, 
             float score = x[four + i];
             if (temperature != 0.0f) {
                 score = GM_DIV(score, temperature);
-                if (score + gm_gumbel_bound(words.word[i]) <= best.score)
+                if (score + gm_gumbel_noise_bound(words.word[i]) <= best.score)
                     continue;
-                score += gm_gumbel(words.word[i]);
+                score += gm_gumbel_noise(words.word[i]);
             }
             if (gm_f32_argmax_takes(best.score, score)) {
                 best.token = four + i;

@@ -31,7 +31,7 @@ GM_FN float gm_int8_sign_flip(float x, gm_u32 i)
 /* Runs the stages of the Hadamard transform that pair elements of v at the distances `first`, 2 *
    `first` and so on. `count` is at most 32. The loops have constant bounds, since clang unrolls
    them before it inlines the function. */
-GM_FN void gm_int8_transform(float *v, const gm_u32 count, const gm_u32 first)
+GM_FN void gm_int8_hadamard(float *v, const gm_u32 count, const gm_u32 first)
 {
     GM_UNROLL
     for (gm_u32 stage = 0; stage < 5; stage++) {
@@ -101,13 +101,13 @@ GM_FN gm_i32 gm_int8_block_transform(float v[GM_INT8_BLOCK])
     for (gm_u32 first = 0; first < GM_INT8_BLOCK; first += 8) {
         for (gm_u32 i = first; i < first + 8; i++)
             v[i] = gm_int8_sign_flip(v[i], i);
-        gm_int8_transform(v + first, 8, 1);
+        gm_int8_hadamard(v + first, 8, 1);
     }
     for (gm_u32 first = 0; first < 8; first++) {
         float column[16];
         for (gm_u32 i = 0; i < 16; i++)
             column[i] = v[first + 8 * i];
-        gm_int8_transform(column, 16, 1);
+        gm_int8_hadamard(column, 16, 1);
         for (gm_u32 i = 0; i < 16; i++)
             v[first + 8 * i] = column[i];
     }

@@ -32,7 +32,7 @@ GM_FN void gm_products_begin(struct gm_products *p, const gm_u32 tc)
 
 GM_FN void gm_products_block_flush(struct gm_products *p, const gm_u32 tc)
 {
-    p->dot.chain = gm_tc_add(p->a, p->b, tc, p->dot.chain);
+    p->dot.chain = gm_tc_dot_accumulate(p->a, p->b, tc, p->dot.chain);
     for (gm_u32 i = 0; i < GM_TC_TERMS; i++)
         p->a[i] = p->b[i] = 0.0f;
 }

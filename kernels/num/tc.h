@@ -22,7 +22,8 @@
 #define GM_TC_25   3u /* the profile tensor25/2 */
 #define GM_TC_24   4u
 
-#define GM_TC_TERMS 16u /* the products in one gm_tc_add: one step of 16, or two of 8 */
+#define GM_TC_TERMS 16u /* the products in one gm_tc_dot_accumulate: one step of 16, or two of 8   \
+                         */
 
 /* In a masked operand, this NaN pattern marks a term that is to be skipped. No operation ever
    stores it as a result. */
@@ -74,7 +75,7 @@ GM_FN float gm_tc_nonfinite_sum(const float *a, const float *b, gm_u32 count, fl
 }
 
 /* Returns total * 2^(top - 254 - fraction), truncated to an f32. */
-GM_FN float gm_tc_round(gm_i64 total, gm_u32 top, gm_u32 fraction)
+GM_FN float gm_tc_truncate_to_f32(gm_i64 total, gm_u32 top, gm_u32 fraction)
 {
     gm_u32 negative = (gm_u32)(total < 0);
     gm_u32 size = (gm_u32)(negative ? -total : total); /* The magnitude is below 2^32. */
@@ -92,8 +93,8 @@ GM_FN float gm_tc_round(gm_i64 total, gm_u32 top, gm_u32 fraction)
 
 /* Adds `count` products to `sum` as one tensor-core step does, keeping `fraction` fractional
    bits. */
-GM_FN float gm_tc_step(const float *a, const float *b, const gm_u32 count, const gm_u32 fraction,
-                       gm_u32 tc, float sum)
+GM_FN float gm_tc_step_accumulate(const float *a, const float *b, const gm_u32 count,
+                                  const gm_u32 fraction, gm_u32 tc, float sum)
 {
     const gm_u32 zeros = gm_tc_zeros_have_exponents(tc);
     gm_u32 bits = gm_f32_bits(sum);
@@ -121,16 +122,17 @@ GM_FN float gm_tc_step(const float *a, const float *b, const gm_u32 count, const
     }
     gm_u32 shift = top - exponent - 127u;
     gm_i64 before = (gm_tc_significand(bits) << (fraction - 23u)) >> (shift < 31u ? shift : 31u);
-    return gm_tc_round((gm_i64)(gm_i32)products + (bits >> 31 ? -before : before), top, fraction);
+    return gm_tc_truncate_to_f32((gm_i64)(gm_i32)products + (bits >> 31 ? -before : before), top,
+                                 fraction);
 }
 
 /* Adds the GM_TC_TERMS products a[i] * b[i] to `sum`. The operands are already rounded to bf16. */
-GM_CALLED float gm_tc_add(const float *a, const float *b, gm_u32 tc, float sum)
+GM_CALLED float gm_tc_dot_accumulate(const float *a, const float *b, gm_u32 tc, float sum)
 {
     if (gm_tc_is_wide(tc))
-        return gm_tc_step(a, b, 16, 25, tc, sum);
-    sum = gm_tc_step(a, b, 8, 24, tc, sum);
-    return gm_tc_step(a + 8, b + 8, 8, 24, tc, sum);
+        return gm_tc_step_accumulate(a, b, 16, 25, tc, sum);
+    sum = gm_tc_step_accumulate(a, b, 8, 24, tc, sum);
+    return gm_tc_step_accumulate(a + 8, b + 8, 8, 24, tc, sum);
 }
 
 /* Returns the dot product of two strided vectors, like gm_dot_f32 but as tensor cores add. */
@@ -149,7 +151,7 @@ GM_FN float gm_tc_dot(GM_GLOBAL const float *a, gm_u64 a_stride, GM_GLOBAL const
             x[i] = there ? gm_tc_operand(a[(first + i) * a_stride]) : 0.0f;
             y[i] = there ? gm_tc_operand(b[(first + i) * b_stride]) : 0.0f;
         }
-        chain = gm_tc_add(x, y, tc, chain);
+        chain = gm_tc_dot_accumulate(x, y, tc, chain);
     }
     return total + chain;
 }
@@ -180,7 +182,7 @@ GM_FN float gm_tc_rows_add(const struct gm_tc_rows *open, gm_u64 at, gm_u32 tc, 
         a[i] = there ? open->weights[i] : 0.0f;
         b[i] = there ? gm_tc_operand(open->rows[i][at]) : 0.0f;
     }
-    return gm_tc_add(a, b, tc, sum);
+    return gm_tc_dot_accumulate(a, b, tc, sum);
 }
 
 #endif

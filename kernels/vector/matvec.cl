@@ -5,8 +5,8 @@
 
 #include "kernels/groups/matvec.cl"
 
-GM_FN float8 gm_vector_weights(GM_GLOBAL const gm_u4 *w, gm_u64 i, gm_u32 format,
-                               GM_LOCAL_MEM const float *nf4)
+GM_FN float8 gm_vector_weights_load(GM_GLOBAL const gm_u4 *w, gm_u64 i, gm_u32 format,
+                                    GM_LOCAL_MEM const float *nf4)
 {
     struct gm_matvec_piece piece = {0};
     float v[8];
@@ -42,12 +42,12 @@ GM_FN float8 gm_vector_matvec_sums(GM_GLOBAL const float *x, GM_GLOBAL const gm_
     const gm_u64 end = min(first + GM_DOT_SEGMENT, k_count);
     float8 chains = 0.0f;
     for (gm_u64 k = first; k < end && !along_k; k++)
-        chains = fma((float8)x[k], gm_vector_weights(w, k * n + output, format, nf4), chains);
+        chains = fma((float8)x[k], gm_vector_weights_load(w, k * n + output, format, nf4), chains);
     for (gm_u64 k = first; k < end && along_k; k += 8) {
         float8 v[8];
         GM_UNROLL
         for (gm_u32 r = 0; r < 8; r++)
-            v[r] = gm_vector_weights(w, min(output + r, n - 1) * k_count + k, format, nf4);
+            v[r] = gm_vector_weights_load(w, min(output + r, n - 1) * k_count + k, format, nf4);
         gm_vector_transpose8(v);
         GM_UNROLL
         for (gm_u32 e = 0; e < 8; e++)

@@ -20,7 +20,7 @@ static enum gm_status train_run(struct gm_call *call, void *ctx, struct gm_error
         return gm_sweep_run_locally(call, job_path, err);
     const struct gm_job_source job = gm_args_job(&call->args, job_path);
     return gm_args_has(&call->args, "--dry-run") ? gm_dry_run(call, &job, err)
-                                                 : gm_train_here(call, &job, err);
+                                                 : gm_train_locally(call, &job, err);
 }
 
 gradmill_status gradmill_train(gradmill_context *context, const char *job_file,

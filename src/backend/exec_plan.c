@@ -29,11 +29,11 @@ struct gm_exec_memory gm_exec_plan_memory(const struct gm_device *device,
    depends slightly on the plan, so it is subtracted from the limit and planning is repeated. Any
    part of the workspace beyond the device's largest buffer is subtracted too, unless the caller set
    no limit because it needs the plain plan. */
-static enum gm_status plan_fit(const struct gm_device *device, const struct gm_program *program,
-                               enum gm_profile profile, enum gm_trace trace,
-                               struct gm_plan_limits limits, uint64_t spare_bytes,
-                               struct gm_plan **out, struct gm_exec_memory *memory,
-                               struct gm_error *err)
+static enum gm_status plan_fit_to_memory(const struct gm_device *device,
+                                         const struct gm_program *program, enum gm_profile profile,
+                                         enum gm_trace trace, struct gm_plan_limits limits,
+                                         uint64_t spare_bytes, struct gm_plan **out,
+                                         struct gm_exec_memory *memory, struct gm_error *err)
 {
     enum { ROUNDS_MAX = 4 };
     const uint64_t limit_bytes = limits.device_bytes;
@@ -73,14 +73,16 @@ static enum gm_status plan_choose(const struct gm_device *device, const struct g
     const bool fuses = gm_profile_is_tensor(device->native) ||
                        (device->int8 == GM_INT8_MMA && program->profile == GM_PROFILE_INT8);
     const uint64_t spare_bytes = fuses ? limits.device_bytes / 8 : 0;
-    GM_TRY(plan_fit(device, program, profile, trace, limits, spare_bytes, out, memory, err));
+    GM_TRY(
+        plan_fit_to_memory(device, program, profile, trace, limits, spare_bytes, out, memory, err));
     const bool fits =
         gm_exec_device_bytes(*memory) <= limits.device_bytes && memory->host_bytes == 0;
     if (spare_bytes == 0 || (fits && memory->recompute_flops == 0))
         return GM_OK;
     struct gm_plan *tight = NULL;
     struct gm_exec_memory other;
-    if (plan_fit(device, program, profile, trace, limits, 0, &tight, &other, NULL) != GM_OK)
+    if (plan_fit_to_memory(device, program, profile, trace, limits, 0, &tight, &other, NULL) !=
+        GM_OK)
         return GM_OK;
     const bool keep =
         fits && memory->recompute_flops <=

@@ -83,7 +83,7 @@ GM_TC_INLINE gm_tc_i16 gm_tc_max_i16(gm_tc_i16 a, gm_tc_i16 b)
 #endif
 }
 
-GM_TC_INLINE gm_tc_i32 gm_tc_choose(gm_tc_i32 mask, gm_tc_i32 yes, gm_tc_i32 no)
+GM_TC_INLINE gm_tc_i32 gm_tc_select(gm_tc_i32 mask, gm_tc_i32 yes, gm_tc_i32 no)
 {
     return (yes & mask) | (no & ~mask);
 }
@@ -142,7 +142,7 @@ GM_TC_INLINE gm_tc_i32 gm_tc_operands_decode(const float *from, uint32_t tc, boo
     exponent += (size == 0) & (gm_tc_zeros_have_exponents(tc) ? 0 : GM_TC_ZERO);
     if (masked) {
         gm_tc_i32 absent = bits == GM_TC_ABSENT_BITS;
-        exponent = gm_tc_choose(absent, (gm_tc_i32){0} + GM_TC_ABSENT, exponent);
+        exponent = gm_tc_select(absent, (gm_tc_i32){0} + GM_TC_ABSENT, exponent);
     }
     bits = (bits + half) & 0xffff0000 & (gm_tc_u32)~special;
     memcpy(value, &bits, sizeof bits);
@@ -183,13 +183,14 @@ static __attribute__((noinline, unused)) float gm_tc_scalar_step(const struct gm
         a[i] = gm_tc_operand(x);
         b[i] = gm_tc_operand(y);
     }
-    return count == 16 ? gm_tc_step(a, b, 16, 25, t->tc, sum) : gm_tc_step(a, b, 8, 24, t->tc, sum);
+    return count == 16 ? gm_tc_step_accumulate(a, b, 16, 25, t->tc, sum)
+                       : gm_tc_step_accumulate(a, b, 8, 24, t->tc, sum);
 }
 
 /* Returns a mask of the lanes that have a nonzero product or running sum. It is used where a lane's
    largest exponent is very low, which is usually because everything is zero. */
-GM_TC_INLINE gm_tc_i32 gm_tc_nonzero(const struct gm_tc_row *a, const struct gm_tc_line *b,
-                                     int first, int count, int v, gm_tc_i32 sum)
+GM_TC_INLINE gm_tc_i32 gm_tc_nonzero_mask(const struct gm_tc_row *a, const struct gm_tc_line *b,
+                                          int first, int count, int v, gm_tc_i32 sum)
 {
     gm_tc_i32 found = (sum & 0x7fffffff) != 0;
     for (int i = first; i < first + count; i++) {
@@ -233,8 +234,8 @@ struct gm_tc_lanes {
    bias, and other lanes fall back to the scalar code. */
 enum { GM_TC_LOW = 154, GM_TC_HIGH = 354 };
 
-GM_TC_INLINE void gm_tc_lanes_begin(struct gm_tc_lanes *l, const int16_t *tops, const float *chain,
-                                    const int fraction)
+GM_TC_INLINE void gm_tc_lane_sums_init(struct gm_tc_lanes *l, const int16_t *tops,
+                                       const float *chain, const int fraction)
 {
     gm_tc_few few;
     memcpy(&few, tops, sizeof few);
@@ -242,20 +243,20 @@ GM_TC_INLINE void gm_tc_lanes_begin(struct gm_tc_lanes *l, const int16_t *tops, 
     gm_tc_i32 top = __builtin_convertvector(few, gm_tc_i32);
     /* For a zero sum, this exponent is one less than the scalar code's. */
     gm_tc_i32 exponent = (l->before >> 23 & 255) + 127;
-    l->top = gm_tc_choose(top > exponent, top, exponent);
+    l->top = gm_tc_select(top > exponent, top, exponent);
     l->scale = (gm_tc_f32)((gm_tc_u32)(127 + 254 + fraction - l->top) << 23);
     l->products = (gm_tc_u32){0};
 }
 
 /* Stores the step's new sums in `chain`. Returns a mask of the lanes that need the scalar code. */
-GM_TC_INLINE gm_tc_i32 gm_tc_lanes_end(const struct gm_tc_lanes *l, float *chain,
-                                       const int fraction)
+GM_TC_INLINE gm_tc_i32 gm_tc_lane_sums_store(const struct gm_tc_lanes *l, float *chain,
+                                             const int fraction)
 {
     gm_tc_f32 before = (gm_tc_f32)l->before * l->scale;
     gm_tc_u32 total = l->products + (gm_tc_u32) __builtin_convertvector(before, gm_tc_i32);
     gm_tc_u32 sign = (gm_tc_u32)((gm_tc_i32)total >> 31);
     gm_tc_u32 size = (total ^ sign) - sign;
-    size &= ~(size >> 24); /* truncates to an f32's precision, as gm_tc_round does */
+    size &= ~(size >> 24); /* truncates to an f32's precision, as gm_tc_truncate_to_f32 does */
     gm_tc_f32 unit = (gm_tc_f32)((gm_tc_u32)(127 - 254 - fraction + l->top) << 23);
     gm_tc_f32 value = __builtin_convertvector((gm_tc_i32)size, gm_tc_f32) * unit;
     gm_tc_u32 after = (gm_tc_u32)value | (sign & 0x80000000);
@@ -275,7 +276,7 @@ static __attribute__((noinline, unused)) void gm_tc_row_fallback(
     for (int v = 0; v < GM_TC_VECTORS; v++) {
         const struct gm_tc_lanes *l = &lanes[v];
         gm_tc_i32 low = l->top < GM_TC_LOW;
-        gm_tc_i32 these = odd[v] & (~low | gm_tc_nonzero(a, b, first, count, v, l->before));
+        gm_tc_i32 these = odd[v] & (~low | gm_tc_nonzero_mask(a, b, first, count, v, l->before));
         gm_tc_i32 zero = odd[v] & ~these;
         for (int lane = 0; lane < GM_TC_LANES; lane++) {
             if (zero[lane])
@@ -300,7 +301,7 @@ GM_TC_INLINE void gm_tc_row_step(const struct gm_tc_tile *t, size_t row, size_t 
     gm_tc_max_exponents(a, b, first, count, tops);
     GM_TC_UNROLL
     for (int v = 0; v < GM_TC_VECTORS; v++)
-        gm_tc_lanes_begin(&lanes[v], tops + v * GM_TC_LANES, chain + v * GM_TC_LANES, fraction);
+        gm_tc_lane_sums_init(&lanes[v], tops + v * GM_TC_LANES, chain + v * GM_TC_LANES, fraction);
     GM_TC_UNROLL
     for (int i = first; i < first + count; i++) {
         gm_tc_f32 left = gm_tc_broadcast(&a->value[i]);
@@ -314,7 +315,7 @@ GM_TC_INLINE void gm_tc_row_step(const struct gm_tc_tile *t, size_t row, size_t 
     }
     GM_TC_UNROLL
     for (int v = 0; v < GM_TC_VECTORS; v++) {
-        odd[v] = gm_tc_lanes_end(&lanes[v], chain + v * GM_TC_LANES, fraction);
+        odd[v] = gm_tc_lane_sums_store(&lanes[v], chain + v * GM_TC_LANES, fraction);
         any |= odd[v];
     }
     if (gm_tc_any(any))

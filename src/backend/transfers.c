@@ -21,7 +21,7 @@ bool gm_transfer_serves(const struct gm_plan *plan, uint32_t node)
     return (source->host && in_arena(target)) || (in_arena(source) && target->host);
 }
 
-static bool share_bytes(const struct gm_plan *plan, gm_value a, gm_value b)
+static bool values_overlap(const struct gm_plan *plan, gm_value a, gm_value b)
 {
     const struct gm_plan_value *x = &plan->values[a];
     const struct gm_plan_value *y = &plan->values[b];
@@ -33,16 +33,16 @@ static bool share_bytes(const struct gm_plan *plan, gm_value a, gm_value b)
 
 /* Whether operation `index` writes memory that the transfer touches, or reads what the transfer
    writes. Other transfers never conflict, because their stream orders them. */
-static bool conflicts(const struct gm_plan *plan, const struct gm_transfer_step *transfer,
-                      uint32_t index)
+static bool conflicts_with_node(const struct gm_plan *plan, const struct gm_transfer_step *transfer,
+                                uint32_t index)
 {
     const struct gm_node *node = &plan->program->nodes[index];
     bool found = false;
     for (uint32_t i = 0; i < node->input_count; i++)
-        found = found || share_bytes(plan, node->inputs[i], transfer->target);
+        found = found || values_overlap(plan, node->inputs[i], transfer->target);
     for (uint32_t j = 0; j < gm_op_find(node->op)->output_count; j++) {
-        found = found || share_bytes(plan, node->output_first + j, transfer->target) ||
-                share_bytes(plan, node->output_first + j, transfer->source);
+        found = found || values_overlap(plan, node->output_first + j, transfer->target) ||
+                values_overlap(plan, node->output_first + j, transfer->source);
     }
     return found && !gm_transfer_serves(plan, index);
 }
@@ -58,9 +58,11 @@ static struct gm_transfer_step transfer_schedule(const struct gm_plan *plan, uin
                                      gm_tensor_size_bytes(&program->values[copy->output_first]),
                                  .start = node,
                                  .due = node + 1};
-    while (t.start > earliest && node - t.start < WINDOW && !conflicts(plan, &t, t.start - 1))
+    while (t.start > earliest && node - t.start < WINDOW &&
+           !conflicts_with_node(plan, &t, t.start - 1))
         t.start--;
-    while (t.due < program->node_count && t.due - node < WINDOW && !conflicts(plan, &t, t.due))
+    while (t.due < program->node_count && t.due - node < WINDOW &&
+           !conflicts_with_node(plan, &t, t.due))
         t.due++;
     return t;
 }

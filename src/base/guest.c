@@ -25,14 +25,14 @@ void gm_guest_compute(void)
         gm_thread_priority_idle();
 }
 
-bool gm_guest_is_held(const struct gm_guest *guest)
+bool gm_guest_is_paused(const struct gm_guest *guest)
 {
     return guest != NULL && (atomic_load_explicit(&guest->held, memory_order_relaxed) ||
-                             gm_guest_is_held(guest->whole));
+                             gm_guest_is_paused(guest->whole));
 }
 
 void gm_guest_wait(const atomic_bool *stop)
 {
-    while (gm_guest_is_held(current) && (stop == NULL || !atomic_load(stop)))
+    while (gm_guest_is_paused(current) && (stop == NULL || !atomic_load(stop)))
         gm_clock_wait_ms(NAP_MS);
 }

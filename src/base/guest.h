@@ -26,7 +26,7 @@ const struct gm_guest *gm_guest_current(void);
    this when it starts, and cannot undo it. */
 void gm_guest_compute(void);
 /* Whether the guest is paused. Returns false for NULL. */
-bool gm_guest_is_held(const struct gm_guest *guest);
+bool gm_guest_is_paused(const struct gm_guest *guest);
 /* Blocks while the calling thread's guest is paused, or until *stop is true. Call it between pieces
    of work. `stop` may be NULL. */
 void gm_guest_wait(const atomic_bool *stop);

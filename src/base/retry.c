@@ -34,7 +34,7 @@ uint64_t gm_retry_asked_ms(enum gm_retry_kind kind, uint64_t asked_ms)
     return gm_u64_min(asked_ms, policies[kind].asked_ms_max);
 }
 
-uint64_t gm_retry_hub_patience_ms(uint64_t size_bytes)
+uint64_t gm_retry_hub_timeout_ms(uint64_t size_bytes)
 {
     return gm_u64_max(HUB_PATIENCE_MS_MIN,
                       gm_u64_min(size_bytes / HOME_UP_BYTES_PER_MS, HUB_PATIENCE_MS_MAX));

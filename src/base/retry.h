@@ -32,6 +32,6 @@ uint64_t gm_retry_asked_ms(enum gm_retry_kind kind, uint64_t asked_ms);
 /* Returns how long to wait for the Hugging Face Hub before getting `size_bytes` some other way.
    That is about as long as a home link would take to upload them, and at most two of the Hub's
    rate-limit windows. */
-uint64_t gm_retry_hub_patience_ms(uint64_t size_bytes);
+uint64_t gm_retry_hub_timeout_ms(uint64_t size_bytes);
 
 #endif

@@ -4,7 +4,7 @@
 
 enum { DAYS = 7, WEEK_S = DAYS * 86400 };
 
-uint32_t gm_week_local_s(uint64_t unix_s)
+uint32_t gm_week_local_offset_s(uint64_t unix_s)
 {
     struct tm local = {0};
     (void)gm_calendar_local((int64_t)unix_s, &local);

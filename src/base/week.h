@@ -5,6 +5,6 @@
 #include <stdint.h>
 
 /* Converts a Unix time to seconds since Monday 0:00 in this machine's time zone. */
-uint32_t gm_week_local_s(uint64_t unix_s);
+uint32_t gm_week_local_offset_s(uint64_t unix_s);
 
 #endif

@@ -72,8 +72,9 @@ static bool is_broker_contract(const struct gm_terms *terms, const struct gm_pay
 
 /* Refuses a payout address that is one of the broker's own contracts. The broker publishes those,
    so a user may easily paste one instead of their wallet's address. */
-static enum gm_status contracts_refuse(struct gm_buyer *buyer, const struct gm_payout_token *payout,
-                                       struct gm_error *err)
+static enum gm_status payout_address_check(struct gm_buyer *buyer,
+                                           const struct gm_payout_token *payout,
+                                           struct gm_error *err)
 {
     struct gm_market_terms terms;
     const enum gm_status status = gm_market_terms_get(&buyer->market, &terms, err);
@@ -104,7 +105,7 @@ enum gm_status gm_billing_payout_set(struct gm_buyer *buyer, struct gm_error *er
         return gm_error_set(err, GM_INVALID,
                             "%s: not a wallet's address, so nobody could claim the pay",
                             buyer->value);
-    GM_TRY(contracts_refuse(buyer, &payout, err));
+    GM_TRY(payout_address_check(buyer, &payout, err));
     gm_buf_init(&token, GM_TOKEN_BYTES_MAX);
     enum gm_status status = gm_payout_token_sign(&payout, &market->key, &token, err);
     request.payout.token = gm_buf_view(&token);
@@ -152,7 +153,7 @@ static enum gm_status tree_write(void *ctx, const struct gm_payout_tree *tree, s
     char chain[GM_CHAIN_CHARS], address[GM_CHAIN_ADDRESS_CHARS], sum[GM_PAYOUT_AMOUNT_CHARS];
     char day[GM_TEXT_SIZE_CHARS], *folder;
     GM_TRY(gm_settlement_write(settling->out, settling->payouts.day, tree, &folder, err));
-    char *data = gm_contract_propose_data(tree, settling->payouts.day);
+    char *data = gm_contract_root_proposal_calldata(tree, settling->payouts.day);
     json_t *object = json_pack("{s:s, s:s, s:s, s:I, s:s, s:o, s:o, s:s?}", "day",
                                gm_text_from_day(day, settling->payouts.day), "chain",
                                gm_chain_text(chain, contract->chain), "contract",

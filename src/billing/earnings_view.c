@@ -26,7 +26,7 @@ static json_t *series_json(const struct gm_earned *earned, size_t number)
     return points;
 }
 
-static json_t *note_json(const struct gm_earned *earned, const char *trouble)
+static json_t *figures_caveat_json(const struct gm_earned *earned, const char *trouble)
 {
     char note[TEXT_SIZE] = "", when[GM_TEXT_TIME_CHARS];
     if (earned == NULL)
@@ -45,11 +45,11 @@ static json_t *note_json(const struct gm_earned *earned, const char *trouble)
 json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble)
 {
     if (earned == NULL)
-        return json_pack("{s:b, s:o}", "known", 0, "note", note_json(NULL, trouble));
+        return json_pack("{s:b, s:o}", "known", 0, "note", figures_caveat_json(NULL, trouble));
     const bool detailed = earned->detailed;
     return json_pack(
         "{s:b, s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o}",
-        "known", 1, "note", note_json(earned, trouble), "time",
+        "known", 1, "note", figures_caveat_json(earned, trouble), "time",
         earned->unix_s != 0 ? json_integer((json_int_t)earned->unix_s) : json_null(), "currency",
         gm_json_text(earned->currency, strlen(earned->currency)), "fee_ppm",
         (json_int_t)earned->fee_ppm, "last_hour",
@@ -76,8 +76,9 @@ static const char *amount_field_format(char out[static GM_MONEY_CHARS], const js
     return gm_money_text(out, nano, json_string_value(json_object_get(earnings, "currency")));
 }
 
-void gm_earnings_held_row(const json_t *earnings,
-                          void (*row)(void *ctx, const char *name, const char *text), void *ctx)
+void gm_earnings_disputed_row_emit(const json_t *earnings,
+                                   void (*row)(void *ctx, const char *name, const char *text),
+                                   void *ctx)
 {
     char text[TEXT_SIZE], held[GM_MONEY_CHARS], when[GM_TEXT_TIME_CHARS];
     const uint64_t count = (uint64_t)json_integer_value(json_object_get(earnings, "disputes"));
@@ -93,8 +94,8 @@ void gm_earnings_held_row(const json_t *earnings,
     row(ctx, "held", text);
 }
 
-void gm_earnings_rows(const json_t *earnings,
-                      void (*row)(void *ctx, const char *name, const char *text), void *ctx)
+void gm_earnings_rows_emit(const json_t *earnings,
+                           void (*row)(void *ctx, const char *name, const char *text), void *ctx)
 {
     char text[TEXT_SIZE], total[GM_MONEY_CHARS], a[GM_MONEY_CHARS], b[GM_MONEY_CHARS];
     const char *note = json_string_value(json_object_get(earnings, "note"));
@@ -112,7 +113,7 @@ void gm_earnings_rows(const json_t *earnings,
     }
     if (note != NULL && note[0] != '\0')
         row(ctx, known ? "" : "earned", note);
-    gm_earnings_held_row(earnings, row, ctx);
+    gm_earnings_disputed_row_emit(earnings, row, ctx);
     if (!known || strncmp(total, "0 ", 2) == 0)
         return;
     if (amount_field_format(a, earnings, "net") != NULL &&

@@ -12,11 +12,12 @@
 json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble);
 /* Calls `row` for each line of the earnings table, with a short label, which may be "", and a
    text. */
-void gm_earnings_rows(const json_t *earnings,
-                      void (*row)(void *ctx, const char *name, const char *text), void *ctx);
+void gm_earnings_rows_emit(const json_t *earnings,
+                           void (*row)(void *ctx, const char *name, const char *text), void *ctx);
 
 /* Emits only the row about pay that is withheld because of disputes, if there is any. */
-void gm_earnings_held_row(const json_t *earnings,
-                          void (*row)(void *ctx, const char *name, const char *text), void *ctx);
+void gm_earnings_disputed_row_emit(const json_t *earnings,
+                                   void (*row)(void *ctx, const char *name, const char *text),
+                                   void *ctx);
 
 #endif

@@ -81,7 +81,7 @@ static enum gm_status posting_report(void *ctx, const char *file, struct gm_byte
         (json_int_t)posting.number, "time", gm_text_from_time(when, posting.issued_s), "kind",
         gm_posting_kind_name(posting.kind), "credits", change < 0 ? "-" : "", amount, "job",
         gm_json_hex(posting.job, job_bytes), "note", gm_text_json(posting.note));
-    gm_call_event(account->call, entry);
+    gm_call_event_emit(account->call, entry);
     return entry != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
@@ -129,14 +129,14 @@ static enum gm_status balance_report(const struct account *account, struct gm_ma
         gm_reply_fini(&reply);
     }
     GM_TRY(gm_market_tour_end(&tour, err));
-    GM_TRY(gm_market_earned(market, &account->key, &pay, err));
+    GM_TRY(gm_market_earnings_get(market, &account->key, &pay, err));
     json_t *balance =
         json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "event", "account", "key",
                   gm_json_hex(account->key.bytes, GM_KEY_BYTES), "free", gm_credits_json(free_nano),
                   "held", gm_credits_json(pay.held_nano), "earned", gm_credits_json(pay.total_nano),
                   "currency", gm_text_json(pay.currency), "earnings", gm_earnings_json(&pay, ""),
                   "text", gm_text_json(text));
-    gm_call_event(account->call, json_incref(balance));
+    gm_call_event_emit(account->call, json_incref(balance));
     return gm_call_result(account->call, balance, err);
 }
 

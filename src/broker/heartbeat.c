@@ -45,7 +45,7 @@ enum gm_status gm_broker_heartbeat(struct gm_broker *broker,
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
-static bool release_failed(uint64_t reason)
+static bool is_failure_reason(uint64_t reason)
 {
     return reason == GM_RELEASE_FAILURE || reason == GM_RELEASE_FAULT;
 }
@@ -77,16 +77,16 @@ enum gm_status gm_broker_release(struct gm_broker *broker, const struct gm_msg_r
     }
     struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     const char *why =
-        release_failed(release->reason) ? "its worker failed" : "its worker gave it back";
-    if (release_failed(release->reason) && job != NULL)
+        is_failure_reason(release->reason) ? "its worker failed" : "its worker gave it back";
+    if (is_failure_reason(release->reason) && job != NULL)
         job_backoff_start(broker, release, job, &peer->slots[lease->slot]);
-    if (release_failed(release->reason) && job != NULL && release->declined == 0)
+    if (is_failure_reason(release->reason) && job != NULL && release->declined == 0)
         GM_TRY(gm_broker_failure_note(broker, lease,
                                       release->reason == GM_RELEASE_FAULT ? GM_BROKER_BLAME_DEVICE
                                                                           : GM_BROKER_BLAME_OPEN,
                                       job->failure));
-    if (gm_broker_is_declined(broker, lease, release))
-        GM_TRY(gm_broker_decline(broker, lease));
+    if (gm_broker_lease_is_declined(broker, lease, release))
+        GM_TRY(gm_broker_declined_lease_end(broker, lease));
     else if (lease->segment != NULL)
         GM_TRY(gm_broker_segment_void_blamed(broker, lease->segment, why));
     else if (gm_broker_challenge_is_open(lease))

@@ -122,7 +122,7 @@ enum gm_status gm_broker_slot_ask(struct gm_broker *broker, const struct gm_msg_
     broker->offers_serial += !slot->asked;
     slot->there = slot->asked = true;
     slot->segment_bytes = ask->segment_bytes;
-    gm_broker_upload_cap_note(slot, ask->upload_bytes_per_s, broker->event->now.mono_ms);
+    gm_broker_upload_cap_set(slot, ask->upload_bytes_per_s, broker->event->now.mono_ms);
     slot->paid_only = ask->paid_only != 0;
     slot->heard_mono_ms = broker->event->now.mono_ms;
     slot->memory_bytes = ask->memory_bytes;
@@ -141,7 +141,7 @@ enum gm_status gm_broker_trouble(struct gm_broker *broker, const struct gm_msg_t
                                  struct gm_broker_peer *peer)
 {
     if (trouble->leaves != 0) {
-        GM_TRY(gm_broker_presence_leave(broker, peer, trouble));
+        GM_TRY(gm_broker_peer_exit_record(broker, peer, trouble));
         return gm_broker_ok(broker);
     }
     text_copy(peer->trouble, sizeof peer->trouble, trouble->text);

@@ -116,7 +116,7 @@ static enum gm_status member_message_apply(struct gm_broker *broker,
         entry.key = gm_broker_worker_key(&mail->key);
         entry.key.kind = GM_ENTRY_MEMBER;
     }
-    return gm_broker_members_take(broker, &entry);
+    return gm_broker_member_entry_apply(broker, &entry);
 }
 
 /* ---- messages from other partitions ---- */
@@ -144,7 +144,7 @@ enum gm_status gm_broker_mail_take(struct gm_broker *broker)
         return GM_OK;
     from->seen++;
     from->dirty = true;
-    GM_TRY(gm_broker_ledger_revise(broker));
+    GM_TRY(gm_broker_ledger_revision_bump(broker));
     switch (mail.kind) {
     case GM_MAIL_WANT:
         return credit_request_serve(broker, &mail, event->partition);
@@ -174,7 +174,7 @@ static enum gm_status sequence_numbers_resync(struct gm_broker *broker, uint32_t
     partition->sent = gm_u64_max(sent, seen);
     partition->gone = seen;
     partition->dirty = true;
-    GM_TRY(gm_broker_ledger_revise(broker));
+    GM_TRY(gm_broker_ledger_revision_bump(broker));
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "messages to partition %u were lost in a failover; newer ones arrive",
                               (unsigned)number);
@@ -196,7 +196,7 @@ enum gm_status gm_broker_notices_take(struct gm_broker *broker)
             GM_TRY(gm_broker_out_drop(broker->out, gm_broker_mail_key(i + 1, ++partition->gone)));
             partition->dirty = true;
         }
-        if (gm_broker_partition_served(broker, i + 1))
+        if (gm_broker_other_partition_is_up(broker, i + 1))
             GM_TRY(sequence_numbers_resync(broker, i + 1, seen));
     }
     return GM_OK;

@@ -95,7 +95,8 @@ static enum gm_status debt_credits_request(struct gm_broker *broker, uint64_t na
     if (nano == 0 || broker->config.partition_count <= 1 ||
         now_ms < broker->ledger.debts_gather_mono_ms)
         return GM_OK;
-    GM_TRY(gm_broker_credits_gather(broker, &broker->config.key->public_key, nano, &coming));
+    GM_TRY(
+        gm_broker_remote_credits_request(broker, &broker->config.key->public_key, nano, &coming));
     if (coming)
         broker->ledger.debts_gather_mono_ms = now_ms + GATHER_AGAIN_MS;
     return GM_OK;
@@ -156,8 +157,8 @@ static enum gm_status lease_pay_cancel(struct gm_broker *broker, struct gm_broke
 
 /* Moves refunds that the owner got since the backup into the job's budget again, as far as the
    owner still has them. */
-static enum gm_status budget_renew(struct gm_broker *broker, const struct gm_broker_job *job,
-                                   uint64_t nano)
+static enum gm_status budget_refill_from_owner(struct gm_broker *broker,
+                                               const struct gm_broker_job *job, uint64_t nano)
 {
     const struct gm_account owner = gm_broker_account_free(broker, &job->owner);
     const struct gm_posting_move move = {owner, account_of(&job->id),
@@ -171,7 +172,8 @@ static enum gm_status refund_take_back(struct gm_broker *broker, const struct gm
                                        uint64_t nano)
 {
     const struct gm_account account = account_of(&job->id);
-    GM_TRY(budget_renew(broker, job, saturating_sub(nano, gm_broker_balance(broker, account))));
+    GM_TRY(budget_refill_from_owner(broker, job,
+                                    saturating_sub(nano, gm_broker_balance(broker, account))));
     const struct gm_posting_move move = {account, operator_account(),
                                          gm_u64_min(nano, gm_broker_balance(broker, account))};
     return gm_broker_budget_post(broker, GM_POSTING_TRUSTED_PAY, move, &job->id,
@@ -183,7 +185,7 @@ static enum gm_status refund_take_back(struct gm_broker *broker, const struct gm
    up since. */
 static enum gm_status leases_fit_budget(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    for (size_t i = 0; i < broker->lease_count && gm_broker_budget_lack_nano(broker, job) > 0;
+    for (size_t i = 0; i < broker->lease_count && gm_broker_budget_shortfall_nano(broker, job) > 0;
          i++) {
         struct gm_broker_lease *lease = broker->leases[i];
         if (lease->price != 0 && gm_broker_id_equal(&lease->job, &job->id))
@@ -232,9 +234,10 @@ static enum gm_status job_accounts_rebalance(struct gm_broker *broker, struct gm
     const uint64_t received = history->refunded + lost;
     job->restore.owed_nano = saturating_sub(due, received);
     escrow_owner_set(broker, &job->id, &job->owner);
-    gm_broker_budget_repaid(job, history->forfeited - lost + history->amends);
+    gm_broker_budget_repayment_add(job, history->forfeited - lost + history->amends);
     if (job->state == GM_JOB_RUNNING && !history->cancelled)
-        GM_TRY(budget_renew(broker, job, saturating_sub(history->to_owner, history->again)));
+        GM_TRY(budget_refill_from_owner(broker, job,
+                                        saturating_sub(history->to_owner, history->again)));
     GM_TRY(refund_take_back(broker, job, saturating_sub(received, due)));
     return job->state == GM_JOB_RUNNING ? GM_OK : gm_broker_budget_end(broker, job);
 }
@@ -254,8 +257,8 @@ static bool has_unpaid_results(const struct gm_broker *broker, const struct gm_b
 }
 
 /* Carries out what the owner has decided since the backup. */
-static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker_job *job,
-                                      bool cancelled)
+static enum gm_status owner_decisions_apply(struct gm_broker *broker, struct gm_broker_job *job,
+                                            bool cancelled)
 {
     struct gm_broker_job_record record;
     GM_TRY(gm_broker_job_record_find(broker, &job->id, &job->owner, &record));
@@ -275,7 +278,7 @@ static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker
         return GM_OK;
     const bool unpaid = !record.contradicted && has_unpaid_results(broker, job);
     if (unpaid)
-        GM_TRY(budget_renew(broker, job, gm_broker_budget_lack_nano(broker, job)));
+        GM_TRY(budget_refill_from_owner(broker, job, gm_broker_budget_shortfall_nano(broker, job)));
     /* A job that was closing still holds the pay of the results that it waits for. Nothing is paid
        while a restore is reconciled, so its delivered segments are settled right afterwards. */
     const bool pays =
@@ -316,7 +319,7 @@ static enum gm_status job_reconcile(struct gm_broker *broker, struct gm_broker_j
     }
     GM_TRY(debt_set(broker, &job->id, &job->owner, job->restore.owed_nano));
     if (job->state == GM_JOB_RUNNING)
-        GM_TRY(decisions_apply(broker, job, history->cancelled));
+        GM_TRY(owner_decisions_apply(broker, job, history->cancelled));
     return gm_broker_job_shown_state(job) == GM_JOB_CANCELLED ? cancel_record_again(broker, job)
                                                               : GM_OK;
 }
@@ -358,7 +361,7 @@ static enum gm_status orphan_owner_visit(void *ctx, const struct gm_posting_toke
     if (posting->kind != GM_POSTING_BUDGET)
         return GM_OK;
     if (giver->bytes[0] == GM_ACCOUNT_FREE)
-        memcpy(orphan->owner.bytes, gm_account_party(giver).data, GM_KEY_SIZE);
+        memcpy(orphan->owner.bytes, gm_account_owner_id(giver).data, GM_KEY_SIZE);
     orphan->budgeted = true;
     orphan->first = posting->number;
     return GM_CANCELLED;
@@ -500,12 +503,12 @@ static enum gm_status recent_posting_add(void *ctx, const struct gm_posting_toke
     if (posting->kind == GM_POSTING_PAY && lease != NULL)
         GM_TRY(lease_pay_cancel(recent->broker, lease));
     if (posting->kind == GM_POSTING_PAY)
-        GM_TRY(gm_broker_dispute_records_unprice(recent->broker, id));
+        GM_TRY(gm_broker_dispute_lease_price_clear(recent->broker, id));
     return gm_broker_histories_add(&recent->histories, posting,
                                    gm_broker_pay_survived_restore(recent->broker, posting));
 }
 
-static enum gm_status all_reconcile(struct gm_broker *broker, struct recent *recent)
+static enum gm_status restored_state_reconcile(struct gm_broker *broker, struct recent *recent)
 {
     /* Even without a restore, earlier versions may have left budgets of lost jobs behind. */
     if (!broker->restored.pending)
@@ -529,7 +532,7 @@ enum gm_status gm_broker_restore_reconcile(struct gm_broker *broker)
     struct recent recent = {.broker = broker};
     /* This comes first, since ending a day removes accounts from the list that is walked below. */
     GM_TRY(gm_broker_ledger_tick(broker));
-    const enum gm_status status = all_reconcile(broker, &recent);
+    const enum gm_status status = restored_state_reconcile(broker, &recent);
     gm_broker_histories_fini(&recent.histories);
     return status == GM_OK ? bans_due_enforce(broker) : status;
 }

@@ -66,7 +66,7 @@ static enum gm_status workers_read(const struct gm_args *args,
     struct gm_buf list;
     *out = (struct gm_bytes){room, 0};
     if (value == NULL)
-        return state == NULL ? GM_OK : gm_moved_job_is_unrestricted(state, err);
+        return state == NULL ? GM_OK : gm_moved_job_workers_check(state, err);
     gm_buf_init(&list, GM_ADMITTED_BYTES_MAX);
     for (size_t i = 0; i < args->repeat_count && status == GM_OK; i++) {
         if (strcmp(args->repeats[i].name, "--workers") == 0)

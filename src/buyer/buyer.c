@@ -80,10 +80,10 @@ void gm_buyer_pending_pay_warn(struct gm_buyer *buyer, const struct gm_job_view 
 static void transfer_event_emit(struct gm_buyer *buyer)
 {
     buyer->transfer.told_ns = gm_clock_monotonic_ns();
-    gm_call_event(buyer->call,
-                  json_pack("{s:s, s:s, s:I, s:I}", "event", "transfer", "what",
-                            buyer->transfer.what, "bytes", (json_int_t)buyer->transfer.bytes,
-                            "total_bytes", (json_int_t)buyer->transfer.total_bytes));
+    gm_call_event_emit(buyer->call,
+                       json_pack("{s:s, s:s, s:I, s:I}", "event", "transfer", "what",
+                                 buyer->transfer.what, "bytes", (json_int_t)buyer->transfer.bytes,
+                                 "total_bytes", (json_int_t)buyer->transfer.total_bytes));
 }
 
 /* Counts transferred bytes for progress events. The count is capped at the total, which it could
@@ -100,7 +100,7 @@ static void transfer_progress_add(void *ctx, uint64_t size_bytes)
     (void)pthread_mutex_unlock(&buyer->transfer.mutex);
 }
 
-static void transfer_expect(void *ctx, uint64_t total_bytes)
+static void transfer_total_set(void *ctx, uint64_t total_bytes)
 {
     struct gm_buyer *buyer = ctx;
     if (buyer->transfer.what == NULL)
@@ -143,11 +143,11 @@ enum gm_status gm_buyer_connected_run(struct gm_buyer *buyer,
                                       struct gm_error *err)
 {
     struct gm_market *market = &buyer->market;
-    *market = gm_market_of(settings);
+    *market = gm_market_from_settings(settings);
     market->queues = buyer->queues;
     market->is_private = buyer->is_private;
     market->tell = message_log;
-    market->expect = transfer_expect;
+    market->expect = transfer_total_set;
     market->tell_ctx = market->expect_ctx = buyer;
     GM_TRY(gm_market_dial(market, err));
     market->transfer.stop = buyer->call->cancelled;
@@ -202,9 +202,10 @@ gradmill_status gm_buyer_run_with(gradmill_context *context, gradmill_broker *br
     return gm_call_run(context, verb, table, options, request_serve, &request);
 }
 
-enum gm_status gm_buyer_list(struct gm_buyer *buyer, const char *name,
-                             enum gm_status (*add)(struct gm_market *, json_t *, struct gm_error *),
-                             struct gm_error *err)
+enum gm_status gm_buyer_partitions_collect(struct gm_buyer *buyer, const char *name,
+                                           enum gm_status (*add)(struct gm_market *, json_t *,
+                                                                 struct gm_error *),
+                                           struct gm_error *err)
 {
     json_t *list = json_array();
     struct gm_market_tour tour = {0};

@@ -52,9 +52,10 @@ gradmill_status gm_buyer_run_with(gradmill_context *context, gradmill_broker *br
 
 /* Sets the call's result to a list with this name. `add` appends the items of each of the broker's
    partitions. */
-enum gm_status gm_buyer_list(struct gm_buyer *buyer, const char *name,
-                             enum gm_status (*add)(struct gm_market *, json_t *, struct gm_error *),
-                             struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_buyer_partitions_collect(struct gm_buyer *buyer, const char *name,
+                                           enum gm_status (*add)(struct gm_market *, json_t *,
+                                                                 struct gm_error *),
+                                           struct gm_error *err) GM_MUST_USE;
 /* Makes the call wait and retry at a full disk, and when a broker that has answered before is
    unreachable. */
 void gm_buyer_endure(struct gm_buyer *buyer);

@@ -125,7 +125,8 @@ static void step_report(struct feeding *f, uint32_t step, const struct gm_rollou
     json_t *event =
         json_pack("{s:s, s:I, s:I, s:n, s:o}", "event", "step", "step", (json_int_t)step, "steps",
                   (json_int_t)steps, "loss", "reward_std", gm_value_number(figures.reward_std));
-    gm_call_event(f->buyer->call, gm_reward_point_add(event, &f->rewards.history, step, false));
+    gm_call_event_emit(f->buyer->call,
+                       gm_reward_step_metrics_add(event, &f->rewards.history, step, false));
     if (now_ms() - f->told_ms >= TELL_MS || step == steps)
         progress_print(f, "step %u of %llu: reward %.4g, answers of %.1f tokens", step,
                        (unsigned long long)steps, (double)figures.reward,
@@ -137,7 +138,7 @@ static bool evaluation_just_ended(const struct feeding *f, uint32_t step)
 {
     const uint32_t batches = gm_composed_schedule(f->feeder.composed).eval_batches;
     return step > 0 && batches > 0 &&
-           gm_feeder_batch(f->feeder.composed, step - 1).validation == batches;
+           gm_feeder_batch_for_step(f->feeder.composed, step - 1).validation == batches;
 }
 
 /* Returns whether the job ends after `updates` updates, which takes a complete evaluation at that
@@ -153,8 +154,8 @@ static bool is_final_evaluation(const struct feeding *f, uint32_t updates)
 
 /* Waits until the broker has the weights after `step`. The worker uploads them only when its
    multi-step lease ends, so this asks for that. An older broker waits for a timeout instead. */
-static enum gm_status state_await(struct feeding *f, uint32_t step, const struct gm_hash *answers,
-                                  struct gm_error *err)
+static enum gm_status uploaded_weights_await(struct feeding *f, uint32_t step,
+                                             const struct gm_hash *answers, struct gm_error *err)
 {
     for (bool first = true;; first = false) {
         struct gm_state_view state;
@@ -163,7 +164,7 @@ static enum gm_status state_await(struct feeding *f, uint32_t step, const struct
             gm_state_view_get(&f->buyer->market, f->feeder.job, step, &state, err);
         if (status == GM_OK)
             gm_state_view_fini(&state);
-        GM_TRY(gm_feeder_ask(&f->feeder, UINT64_MAX, &feeds, err));
+        GM_TRY(gm_feeder_status_get(&f->feeder, UINT64_MAX, &feeds, err));
         if (feeds.count != step || memcmp(feeds.answers, answers->bytes, GM_ROOT_BYTES) != 0)
             return gm_error_set(err, GM_STALE, "the answers of step %u no longer stand", step);
         if (status != GM_NOT_FOUND || feeds.over)
@@ -175,11 +176,12 @@ static enum gm_status state_await(struct feeding *f, uint32_t step, const struct
     }
 }
 
-static enum gm_status evaluation_end(struct feeding *f, uint32_t step,
-                                     const struct gm_fed_answers *answers, struct gm_error *err)
+static enum gm_status evaluation_result_handle(struct feeding *f, uint32_t step,
+                                               const struct gm_fed_answers *answers,
+                                               struct gm_error *err)
 {
     const struct gm_reward_history *history = &f->rewards.history;
-    const uint32_t updates = gm_feeder_batch(f->feeder.composed, step).updates;
+    const uint32_t updates = gm_feeder_batch_for_step(f->feeder.composed, step).updates;
     const uint32_t best = gm_run_best_reward(history).step;
     const bool saves = best > 0 && best == updates, last = is_final_evaluation(f, updates);
     progress_print(f, "step %u: validation reward %.4g", updates,
@@ -187,10 +189,10 @@ static enum gm_status evaluation_end(struct feeding *f, uint32_t step,
     if (updates > 0 && !saves)
         gm_feed_best_stale_remove(&f->submission, history);
     if (saves)
-        GM_TRY(state_await(f, step, &answers->name, err));
+        GM_TRY(uploaded_weights_await(f, step, &answers->name, err));
     if (saves)
         GM_TRY(gm_feed_best_save(&f->submission, step, history, err));
-    gm_reward_evaluation_tell(&f->rewards, updates, best, last);
+    gm_reward_evaluation_emit(&f->rewards, updates, best, last);
     if (f->over)
         return GM_OK;
     f->stopped = last;
@@ -201,16 +203,17 @@ static enum gm_status evaluation_end(struct feeding *f, uint32_t step,
 
 /* Scores a step's generated answers and supplies the next step's data. The rewards are synced to
    disk before the broker gets anything that depends on them. */
-static enum gm_status answers_reward(struct feeding *f, uint32_t step,
-                                     struct gm_fed_answers *answers, struct gm_error *err)
+static enum gm_status answers_score_and_feed(struct feeding *f, uint32_t step,
+                                             struct gm_fed_answers *answers, struct gm_error *err)
 {
-    const struct gm_rollout_batch batch = gm_feeder_batch(f->feeder.composed, step - 1);
-    const enum gm_status status = gm_reward_source_get(&f->rewards, batch, &answers->rollouts, err);
+    const struct gm_rollout_batch batch = gm_feeder_batch_for_step(f->feeder.composed, step - 1);
+    const enum gm_status status =
+        gm_reward_source_rollouts_score(&f->rewards, batch, &answers->rollouts, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "step %u", gm_rollout_batch_step(batch));
     GM_TRY(gm_json_lines_sync(&f->rewards.own, err));
     if (evaluation_just_ended(f, step))
-        return evaluation_end(f, step, answers, err);
+        return evaluation_result_handle(f, step, answers, err);
     GM_TRY(gm_feeder_append(&f->feeder, step, answers, err));
     if (batch.validation == 0)
         step_report(f, gm_rollout_batch_step(batch), &answers->rollouts);
@@ -230,27 +233,27 @@ static bool has_answers(const struct gm_msg_feeds *feeds)
 static enum gm_status evaluation_recover(struct feeding *f, uint32_t step, struct gm_error *err)
 {
     const struct gm_composed *composed = f->feeder.composed;
-    const struct gm_rollout_batch batch = gm_feeder_batch(composed, step);
+    const struct gm_rollout_batch batch = gm_feeder_batch_for_step(composed, step);
     GM_TRY(gm_reward_source_seek(&f->rewards, batch, err));
     if (gm_reward_history_find(&f->rewards.history, batch.updates, true) != NULL)
         return GM_OK;
     for (uint32_t earlier = step + 1 - batch.validation; earlier < step; earlier++) {
         struct gm_msg_feeds feeds;
         struct gm_fed_answers answers;
-        GM_TRY(gm_feeder_ask(&f->feeder, earlier, &feeds, err));
+        GM_TRY(gm_feeder_status_get(&f->feeder, earlier, &feeds, err));
         enum gm_status status =
             gm_feeder_answers_get(&f->feeder, earlier, feeds.answers, &answers, err);
         if (status == GM_OK)
-            status = gm_reward_source_get(&f->rewards, gm_feeder_batch(composed, earlier),
-                                          &answers.rollouts, err);
+            status = gm_reward_source_rollouts_score(
+                &f->rewards, gm_feeder_batch_for_step(composed, earlier), &answers.rollouts, err);
         gm_fed_answers_fini(&answers);
         GM_TRY(status);
     }
     return GM_OK;
 }
 
-static enum gm_status feed_next(struct feeding *f, const struct gm_msg_feeds *feeds,
-                                struct gm_error *err)
+static enum gm_status next_step_feed(struct feeding *f, const struct gm_msg_feeds *feeds,
+                                     struct gm_error *err)
 {
     const uint32_t step = (uint32_t)feeds->count;
     struct gm_fed_answers answers;
@@ -261,7 +264,7 @@ static enum gm_status feed_next(struct feeding *f, const struct gm_msg_feeds *fe
     enum gm_status status =
         gm_feeder_answers_get(&f->feeder, step - 1, feeds->answers, &answers, err);
     if (status == GM_OK)
-        status = answers_reward(f, step, &answers, err);
+        status = answers_score_and_feed(f, step, &answers, err);
     gm_fed_answers_fini(&answers);
     return status;
 }
@@ -270,8 +273,8 @@ static enum gm_status feed_next(struct feeding *f, const struct gm_msg_feeds *fe
    since they may differ, and the log must hold only those that the broker has used. */
 static enum gm_status other_feeder_defer(struct feeding *f, struct gm_error *err)
 {
-    GM_TRY(gm_reward_source_retract(
-        &f->rewards, gm_feeder_batch(f->feeder.composed, (uint32_t)f->count - 1), err));
+    GM_TRY(gm_reward_source_truncate(
+        &f->rewards, gm_feeder_batch_for_step(f->feeder.composed, (uint32_t)f->count - 1), err));
     return gm_error_set(err, GM_BUSY,
                         "another process has fed step %llu of this job, and has its record",
                         (unsigned long long)f->count);
@@ -283,7 +286,7 @@ static enum gm_status job_feed(struct feeding *f, struct gm_error *err)
 {
     struct gm_msg_feeds feeds, failed = {.count = UINT64_MAX};
     for (;;) {
-        GM_TRY(gm_feeder_ask(&f->feeder, UINT64_MAX, &feeds, err));
+        GM_TRY(gm_feeder_status_get(&f->feeder, UINT64_MAX, &feeds, err));
         if (is_training_job(f) && f->count != 0 && feeds.count > f->count)
             return other_feeder_defer(f, err);
         if (feeds.over)
@@ -298,7 +301,7 @@ static enum gm_status job_feed(struct feeding *f, struct gm_error *err)
             GM_TRY(job_await(f, err));
             continue;
         }
-        const enum gm_status status = feed_next(f, &feeds, err);
+        const enum gm_status status = next_step_feed(f, &feeds, err);
         const bool again = memcmp(&feeds, &failed, sizeof feeds) == 0;
         if (status != GM_OK && (again || (status != GM_STALE && status != GM_NOT_FOUND)))
             return status;
@@ -358,7 +361,7 @@ static enum gm_status steps_write(const struct feeding *f, uint64_t steps,
     for (uint32_t step = 0; step < steps; step++) {
         struct gm_msg_feeds feeds;
         struct gm_fed_answers answers;
-        GM_TRY(gm_feeder_ask(&f->feeder, step, &feeds, err));
+        GM_TRY(gm_feeder_status_get(&f->feeder, step, &feeds, err));
         if (feeds.count <= step || !has_answers(&feeds))
             return gm_error_set(err, GM_NOT_FOUND,
                                 "the broker lacks the answers of step %u; try again", step + 1);
@@ -420,16 +423,16 @@ static void outcome_report(struct feeding *f, uint32_t updates)
 
 /* Completes the reward log. No step follows the last answers, so they are scored here, unless their
    scores were what stopped the job early. */
-static enum gm_status rewards_finish(struct feeding *f, const struct gm_job_view *view,
-                                     struct gm_error *err)
+static enum gm_status reward_log_finish(struct feeding *f, const struct gm_job_view *view,
+                                        struct gm_error *err)
 {
     const uint32_t step = (uint32_t)view->step;
-    const struct gm_rollout_batch next = gm_feeder_batch(f->feeder.composed, step);
+    const struct gm_rollout_batch next = gm_feeder_batch_for_step(f->feeder.composed, step);
     struct gm_msg_feeds feeds;
     f->over = true;
     if (view->state == GM_JOB_DONE && evaluation_just_ended(f, step) && !f->stopped) {
-        GM_TRY(gm_feeder_ask(&f->feeder, UINT64_MAX, &feeds, err));
-        GM_TRY(feed_next(f, &feeds, err));
+        GM_TRY(gm_feeder_status_get(&f->feeder, UINT64_MAX, &feeds, err));
+        GM_TRY(next_step_feed(f, &feeds, err));
     }
     GM_TRY(gm_reward_source_seek(&f->rewards, next, err));
     if (view->state != GM_JOB_DONE)
@@ -442,7 +445,7 @@ static enum gm_status job_finish(struct feeding *f, struct gm_error *err)
 {
     struct gm_job_view view;
     GM_TRY(gm_job_view_get(&f->buyer->market, f->feeder.job, &view, err));
-    GM_TRY(is_training_job(f) ? rewards_finish(f, &view, err) : answers_write(f, &view, err));
+    GM_TRY(is_training_job(f) ? reward_log_finish(f, &view, err) : answers_write(f, &view, err));
     gm_buyer_suspect_weights_warn(f->buyer, &view);
     if (view.state == GM_JOB_CANCELLED)
         return gm_error_set(err, GM_CANCELLED,

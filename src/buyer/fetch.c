@@ -38,7 +38,7 @@ uint32_t gm_buyer_update_count(const struct gm_recipe *recipe, uint32_t steps)
     return gm_rollout_batch_at(&schedule, steps - 1).updates;
 }
 
-static uint32_t updates_of(const struct gm_fetched *fetched, uint32_t steps)
+static uint32_t update_count_of(const struct gm_fetched *fetched, uint32_t steps)
 {
     return gm_buyer_update_count(&fetched->recipe, steps);
 }
@@ -74,8 +74,8 @@ static void log_write(const struct gm_fetched *fetched, const struct gm_reward_h
     log.rewards = rewards;
     gm_loss_log_validation_reward(&log, 0);
     for (uint32_t step = 0; step < fetched->curve.size_bytes / GM_POINT_BYTES; step++) {
-        const uint32_t updates = updates_of(fetched, step + 1);
-        if (updates == updates_of(fetched, step))
+        const uint32_t updates = update_count_of(fetched, step + 1);
+        if (updates == update_count_of(fetched, step))
             continue;
         const struct gm_step_metrics figures = {.loss = loss_of(fetched, step + 1),
                                                 .learning_rate =
@@ -100,7 +100,7 @@ static enum gm_status loss_plot_space_check(const char *dir, struct gm_error *er
     struct gm_disk disk;
     gm_text_append(drawing, sizeof drawing, "%s/loss.svg", dir);
     gm_text_append(log, sizeof log, "%s/log.jsonl", dir);
-    if (gm_path_exists(drawing) || gm_path_disk(dir, &disk, NULL) != GM_OK ||
+    if (gm_path_exists(drawing) || gm_path_disk_space(dir, &disk, NULL) != GM_OK ||
         disk.size_bytes == 0 || disk.available_bytes >= gm_path_size_bytes(log) + FRAME_BYTES)
         return GM_OK;
     return gm_error_because(err, GM_REASON_DISK_FULL,
@@ -135,7 +135,7 @@ static json_t *checkpoint_hashes_get(struct gm_market *market, const uint8_t id[
                                      const struct gm_fetched *fetched, const struct claim *claim)
 {
     const uint32_t every = fetched->recipe.fed ? 0 : fetched->recipe.checkpoint_every;
-    const uint32_t step = updates_of(fetched, fetched->step);
+    const uint32_t step = update_count_of(fetched, fetched->step);
     if (step == 0 || claim->step != fetched->step || !gm_profile_is_exact(fetched->recipe.profile))
         return NULL;
     json_t *states = json_array();
@@ -176,8 +176,8 @@ static void provenance_fini(struct claim *claim)
 
 /* Looks for the record of the job's file. The folder of the job's submit may be the one with its
    rewards, or may have been given in place of the job's name. */
-static json_t *origin_find(const struct gm_buyer *buyer, const struct gm_hash *recipe,
-                           const char *folder)
+static json_t *origin_record_find(const struct gm_buyer *buyer, const struct gm_hash *recipe,
+                                  const char *folder)
 {
     const char *const folders[] = {folder, buyer->operand, NULL};
     json_t *origin = NULL;
@@ -209,8 +209,8 @@ static struct gm_run_facts run_facts_collect(const struct gm_fetched *fetched,
         .release = gm_release,
         .job_hash = fetched->job_hash,
         .params = fetched->params,
-        .step = updates_of(fetched, fetched->step),
-        .step_count = updates_of(fetched, fetched->recipe.step_count),
+        .step = update_count_of(fetched, fetched->step),
+        .step_count = update_count_of(fetched, fetched->recipe.step_count),
         .rewarded = rewarded,
         .rewards = rewards,
         .diloco = fetched->recipe.diloco,
@@ -226,17 +226,18 @@ static struct gm_run_facts run_facts_collect(const struct gm_fetched *fetched,
 
 /* Completes the result's facts from the broker and from `folder`, where the job may have been
    submitted, and writes them to `dir`. */
-static enum gm_status result_finish(struct gm_buyer *buyer, const struct gm_fetched *fetched,
-                                    const struct gm_job_view *view, const struct claim *claim,
-                                    struct gm_run_facts *facts, const char *folder, const char *dir,
-                                    struct gm_result_notes *notes, struct gm_error *err)
+static enum gm_status result_facts_write(struct gm_buyer *buyer, const struct gm_fetched *fetched,
+                                         const struct gm_job_view *view, const struct claim *claim,
+                                         struct gm_run_facts *facts, const char *folder,
+                                         const char *dir, struct gm_result_notes *notes,
+                                         struct gm_error *err)
 {
     facts->origin = claim->origin != NULL ? json_incref(claim->origin)
-                                          : origin_find(buyer, &fetched->job_hash, folder);
+                                          : origin_record_find(buyer, &fetched->job_hash, folder);
     gm_origin_broker_record(&fetched->job_hash, view->job, &buyer->market.broker);
     facts->states = checkpoint_hashes_get(&buyer->market, view->job, fetched, claim);
     facts->broker = report_json(view);
-    if (gm_submission_is_of(folder, &fetched->job_hash, view->job))
+    if (gm_submission_matches_job(folder, &fetched->job_hash, view->job))
         facts->rewards_folder = folder;
     const enum gm_status status = facts->broker != NULL
                                       ? gm_result_finish(dir, facts, notes, err)
@@ -273,8 +274,8 @@ enum gm_status gm_buyer_checkpoint_fetch(struct gm_buyer *buyer,
         status = gm_job_view_get(&buyer->market, id, &view, err);
     if (status == GM_OK) {
         struct gm_run_facts facts = run_facts_collect(&fetched, rewards);
-        status = result_finish(buyer, &fetched, &view, &claim, &facts,
-                               folder != NULL ? folder : dir, dir, NULL, err);
+        status = result_facts_write(buyer, &fetched, &view, &claim, &facts,
+                                    folder != NULL ? folder : dir, dir, NULL, err);
     }
     gm_mem_free(folder);
     provenance_fini(&claim);
@@ -296,7 +297,7 @@ static void rewards_read(struct gm_call *call, const struct gm_fetched *fetched,
     const char *folder = rewards_folder(call, dir);
     if (!fetched->recipe.fed && gm_args_has(&call->args, "--rewards"))
         gm_call_log(call, GM_LOG_WARN, "--rewards has no effect on a job without rewards");
-    if (fetched->recipe.fed && (!gm_submission_is_of(folder, &fetched->job_hash, job) ||
+    if (fetched->recipe.fed && (!gm_submission_matches_job(folder, &fetched->job_hash, job) ||
                                 gm_reward_record_read(folder, out, NULL) != GM_OK))
         gm_call_log(call, GM_LOG_WARN,
                     "the log and the model card lack rewards, because %s has no record of this "
@@ -304,11 +305,11 @@ static void rewards_read(struct gm_call *call, const struct gm_fetched *fetched,
                     folder);
 }
 
-static enum gm_status folder_finish(struct gm_buyer *buyer, const struct gm_fetched *fetched,
-                                    const struct claim *claim, const char *dir,
-                                    const struct gm_job_view *view,
-                                    struct gm_reward_history *rewards,
-                                    struct gm_result_notes *notes, struct gm_error *err)
+static enum gm_status result_folder_finish(struct gm_buyer *buyer, const struct gm_fetched *fetched,
+                                           const struct claim *claim, const char *dir,
+                                           const struct gm_job_view *view,
+                                           struct gm_reward_history *rewards,
+                                           struct gm_result_notes *notes, struct gm_error *err)
 {
     struct gm_call *call = buyer->call;
     rewards_read(call, fetched, dir, view->job, rewards);
@@ -316,11 +317,11 @@ static enum gm_status folder_finish(struct gm_buyer *buyer, const struct gm_fetc
     facts.merge = gm_args_has(&call->args, "--merge");
     facts.half = gm_args_has(&call->args, "--half");
     log_write(fetched, rewards, dir);
-    GM_TRY(result_finish(buyer, fetched, view, claim, &facts, rewards_folder(call, dir), dir, notes,
-                         err));
+    GM_TRY(result_facts_write(buyer, fetched, view, claim, &facts, rewards_folder(call, dir), dir,
+                              notes, err));
     GM_TRY(loss_plot_space_check(dir, err));
     gm_call_warn(call, &notes->warnings);
-    if (gm_result_files_lack_tower(dir))
+    if (gm_result_files_lack_vision_tower(dir))
         gm_call_log(
             call, GM_LOG_WARN,
             "%s has the text model without its vision tower, because the base "
@@ -381,8 +382,8 @@ static enum gm_status full_checkpoint_fetch(struct gm_buyer *buyer,
 
 /* Returns whether the broker has the weights of the best step. It may know the loss of a step whose
    weights it does not keep. */
-static bool best_is_kept(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                         uint32_t step)
+static bool broker_has_best_weights(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                    uint32_t step)
 {
     struct gm_state_view state;
     if (gm_state_view_get(market, id, GM_STATE_BEST, &state, NULL) != GM_OK)
@@ -393,16 +394,16 @@ static bool best_is_kept(struct gm_market *market, const uint8_t id[static GM_ID
 
 /* For a job with held-out prompts, makes the result count updates, as `train` does. Other jobs keep
    the broker's step count, which released programs expect. */
-static void held_out_add(json_t *result, const struct gm_fetched *fetched,
-                         const struct gm_job_view *view, const char *folder,
-                         const struct gm_reward_history *rewards)
+static void held_out_fields_add(json_t *result, const struct gm_fetched *fetched,
+                                const struct gm_job_view *view, const char *folder,
+                                const struct gm_reward_history *rewards)
 {
     if (!fetched->recipe.fed || gm_recipe_schedule(&fetched->recipe).eval_every == 0)
         return;
     char *best = gm_feed_best_is_saved(folder, rewards) ? gm_path_join(folder, "best") : NULL;
     (void)json_object_update_new(
         result,
-        json_pack("{s:I, s:b, s:o}", "step", (json_int_t)updates_of(fetched, fetched->step),
+        json_pack("{s:I, s:b, s:o}", "step", (json_int_t)update_count_of(fetched, fetched->step),
                   "stopped_early", view->state == GM_JOB_DONE && view->step < view->step_count,
                   "best_path", best != NULL ? gm_text_json(best) : json_null()));
     gm_mem_free(best);
@@ -437,14 +438,16 @@ static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetc
     gm_mem_free(file);
     (void)json_object_set_new(
         result, "better_kept",
-        json_boolean(worse && !asked && best_is_kept(&buyer->market, view->job, best.step)));
+        json_boolean(worse && !asked &&
+                     broker_has_best_weights(&buyer->market, view->job, best.step)));
     (void)json_object_set_new(result, "loss_validation_first",
                               gm_loss_json(validation_loss_of(fetched, 0)));
     (void)json_object_set_new(result, "update_kept", gm_loss_json((float)update_kept));
     (void)json_object_set_new(result, "state", json_string(gm_job_state_name(view->state)));
-    held_out_add(result, fetched, view, rewards_folder(buyer->call, dir), rewards);
-    (void)gm_reward_outcome_add(result, rewards, updates_of(fetched, fetched->step));
-    return gm_job_money_add(gm_job_rounds_add(gm_job_assurance_add(result, view), view), view);
+    held_out_fields_add(result, fetched, view, rewards_folder(buyer->call, dir), rewards);
+    (void)gm_reward_summary_add(result, rewards, update_count_of(fetched, fetched->step));
+    return gm_job_budget_fields_add(gm_job_rounds_add(gm_job_assurance_add(result, view), view),
+                                    view);
 }
 
 static enum gm_status page_write(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
@@ -516,7 +519,7 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
         status = gm_job_view_get(market, id, &after, err);
     const struct gm_job_view *worse = gm_job_view_clean(&before, NULL) != GM_OK ? &before : &after;
     if (status == GM_OK)
-        status = folder_finish(buyer, &fetched, &claim, dir, worse, &rewards, &notes, err);
+        status = result_folder_finish(buyer, &fetched, &claim, dir, worse, &rewards, &notes, err);
     if (status == GM_OK)
         page_save(buyer, id, dir);
     if (status == GM_OK &&

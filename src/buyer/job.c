@@ -14,7 +14,8 @@
 
 enum { POLL_MS = 200, REFUND_MS = 10000 };
 
-static enum gm_status job_list(void *list, const struct gm_job_view *job, struct gm_error *err)
+static enum gm_status job_json_append(void *list, const struct gm_job_view *job,
+                                      struct gm_error *err)
 {
     return gm_json_append(list, gm_job_view_json(job), err);
 }
@@ -23,11 +24,11 @@ enum gm_status gm_buyer_jobs_list(struct gm_buyer *buyer, struct gm_error *err)
 {
     json_t *list = json_array();
     GM_TRY(gm_call_result(buyer->call, json_pack("{s:o}", "jobs", list), err));
-    return gm_market_jobs(&buyer->market, &(struct gm_jobs_filter){0}, job_list, list, err);
+    return gm_market_jobs(&buyer->market, &(struct gm_jobs_filter){0}, job_json_append, list, err);
 }
 
-static enum gm_status view_find(struct gm_buyer *buyer, enum gm_job_choice choice,
-                                struct gm_job_view *out, struct gm_error *err)
+static enum gm_status job_view_find(struct gm_buyer *buyer, enum gm_job_choice choice,
+                                    struct gm_job_view *out, struct gm_error *err)
 {
     uint8_t id[GM_ID_BYTES];
     GM_TRY(gm_buyer_job_find(buyer, choice, id, err));
@@ -37,7 +38,7 @@ static enum gm_status view_find(struct gm_buyer *buyer, enum gm_job_choice choic
 static enum gm_status job_status(struct gm_buyer *buyer, struct gm_error *err)
 {
     struct gm_job_view view;
-    GM_TRY(view_find(buyer, GM_JOB_ONLY, &view, err));
+    GM_TRY(job_view_find(buyer, GM_JOB_ONLY, &view, err));
     return gm_call_result(buyer->call, gm_job_view_json(&view), err);
 }
 
@@ -68,19 +69,20 @@ static void evaluation_event_emit(struct watch *watch, uint64_t step, float loss
     if (told->status != GM_OK || told->data[step] != 0)
         return;
     told->data[step] = 1;
-    gm_call_event(watch->buyer->call,
-                  json_pack("{s:s, s:I, s:o}", "event", "evaluation", "step", (json_int_t)step,
-                            "loss_validation", gm_loss_json(loss)));
+    gm_call_event_emit(watch->buyer->call,
+                       json_pack("{s:s, s:I, s:o}", "event", "evaluation", "step", (json_int_t)step,
+                                 "loss_validation", gm_loss_json(loss)));
 }
 
 static void step_event_emit(struct watch *watch, float loss)
 {
     watch->step++;
-    gm_call_event(watch->buyer->call,
-                  json_pack("{s:s, s:I, s:I, s:o, s:n, s:n, s:I}", "event", "step", "step",
-                            (json_int_t)watch->step, "steps", (json_int_t)watch->view.step_count,
-                            "loss", gm_loss_json(loss), "learning_rate", "grad_norm",
-                            "tokens_per_s", (json_int_t)watch->view.tokens_per_s));
+    gm_call_event_emit(watch->buyer->call,
+                       json_pack("{s:s, s:I, s:I, s:o, s:n, s:n, s:I}", "event", "step", "step",
+                                 (json_int_t)watch->step, "steps",
+                                 (json_int_t)watch->view.step_count, "loss", gm_loss_json(loss),
+                                 "learning_rate", "grad_norm", "tokens_per_s",
+                                 (json_int_t)watch->view.tokens_per_s));
 }
 
 /* Emits events for new points of the loss curve. Point N has the evaluation after N steps, and the
@@ -135,7 +137,7 @@ static enum gm_status status_event_emit(struct watch *watch, struct gm_error *er
     const bool same = json_equal(event, watch->status) != 0;
     json_decref(watch->status);
     watch->status = event;
-    gm_call_event(call, same ? json_pack("{s:s}", "event", "tick") : json_incref(event));
+    gm_call_event_emit(call, same ? json_pack("{s:s}", "event", "tick") : json_incref(event));
     return GM_OK;
 }
 
@@ -343,14 +345,14 @@ static enum gm_status cancel_send(struct gm_buyer *buyer, const struct gm_job_vi
     (void)json_object_set_new(event, "event", json_string("cancelled"));
     (void)json_object_set_new(event, "was", json_string(gm_job_state_name(view->state)));
     (void)json_object_set_new(event, "generates", json_boolean(view->fed == GM_FED_PROMPTS));
-    gm_call_event(buyer->call, event);
+    gm_call_event_emit(buyer->call, event);
     return GM_OK;
 }
 
 enum gm_status gm_buyer_job_cancel(struct gm_buyer *buyer, struct gm_error *err)
 {
     struct gm_job_view view;
-    GM_TRY(view_find(buyer, GM_JOB_ONLY_RUNNING, &view, err));
+    GM_TRY(job_view_find(buyer, GM_JOB_ONLY_RUNNING, &view, err));
     GM_TRY(cancel_send(buyer, &view, err));
     const char *was = gm_job_state_name(view.state);
     if (view.state == GM_JOB_RUNNING)
@@ -370,7 +372,8 @@ struct cancelling {
     struct gm_buf begun;
 };
 
-static enum gm_status listed_cancel(void *ctx, const struct gm_job_view *job, struct gm_error *err)
+static enum gm_status listed_job_cancel(void *ctx, const struct gm_job_view *job,
+                                        struct gm_error *err)
 {
     struct cancelling *all = ctx;
     all->count++;
@@ -380,22 +383,22 @@ static enum gm_status listed_cancel(void *ctx, const struct gm_job_view *job, st
     return cancel_send(all->buyer, job, err);
 }
 
-static enum gm_status matches_cancel(struct gm_buyer *buyer, struct cancelling *all,
-                                     struct gm_error *err)
+static enum gm_status matching_jobs_cancel(struct gm_buyer *buyer, struct cancelling *all,
+                                           struct gm_error *err)
 {
     const struct gm_jobs_filter filter = {.match = buyer->operand, .running = true, .own = true};
     uint8_t id[GM_ID_BYTES];
     size_t before;
     do { /* The broker's list is limited in length, so this repeats while it is full. */
         before = all->count;
-        GM_TRY(gm_market_jobs(&buyer->market, &filter, listed_cancel, all, err));
+        GM_TRY(gm_market_jobs(&buyer->market, &filter, listed_job_cancel, all, err));
     } while (all->count - before >= GM_JOBS_LISTED_MAX);
     if (all->count == 0 && buyer->operand != NULL && gm_job_of_folder(buyer->operand, id)) {
         char hex[GM_JOB_HEX_SIZE];
         struct gm_jobs_filter by_id = filter;
         gm_hex_encode(hex, id, sizeof id);
         by_id.match = hex;
-        GM_TRY(gm_market_jobs(&buyer->market, &by_id, listed_cancel, all, err));
+        GM_TRY(gm_market_jobs(&buyer->market, &by_id, listed_job_cancel, all, err));
     }
     return GM_OK;
 }
@@ -405,7 +408,7 @@ enum gm_status gm_buyer_all_cancel(struct gm_buyer *buyer, struct gm_error *err)
     struct cancelling all = {.buyer = buyer};
     unsigned waited_ms = 0;
     gm_buf_init(&all.begun, SIZE_MAX);
-    const enum gm_status status = matches_cancel(buyer, &all, err);
+    const enum gm_status status = matching_jobs_cancel(buyer, &all, err);
     struct gm_job_view *views = (void *)all.begun.data;
     for (size_t i = 0; status == GM_OK && i < all.begun.size_bytes / sizeof *views; i++)
         cancel_outcome_await(buyer, &views[i], &waited_ms);

@@ -22,7 +22,7 @@ json_t *gm_loss_json(float loss)
     return isfinite(loss) ? json_real(loss) : json_null();
 }
 
-json_t *gm_job_money_add(json_t *object, const struct gm_job_view *view)
+json_t *gm_job_budget_fields_add(json_t *object, const struct gm_job_view *view)
 {
     if (view->given_nano == 0)
         return object;
@@ -71,7 +71,7 @@ json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view)
         view->single_steps == UINT64_MAX ? json_null()
                                          : json_integer((json_int_t)view->single_steps),
         "disputes", (json_int_t)view->disputes, "disputed_steps", (json_int_t)view->disputed_steps,
-        "second_key", gm_assurance_second_name(view), "assurance",
+        "second_key", gm_assurance_replica_choice_name(view), "assurance",
         gm_text_json(gm_assurance_text(view, text)), "confirmed_steps",
         (json_int_t)view->confirmed_steps, "trusted_steps", (json_int_t)view->trusted_steps,
         "unrecorded_steps", (json_int_t)view->unrecorded_steps);
@@ -111,5 +111,6 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
     (void)json_object_set_new(object, "working", json_integer((json_int_t)view->working));
     (void)json_object_set_new(object, "nan_claimed",
                               json_boolean(gm_job_view_has(view, GM_REASON_NAN_CLAIMED)));
-    return gm_job_money_add(gm_job_rounds_add(gm_job_assurance_add(object, view), view), view);
+    return gm_job_budget_fields_add(gm_job_rounds_add(gm_job_assurance_add(object, view), view),
+                                    view);
 }

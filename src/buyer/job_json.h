@@ -12,7 +12,7 @@ json_t *gm_loss_json(float loss);       /* Returns JSON null unless the loss is 
 
 json_t *gm_job_view_json(const struct gm_job_view *view);
 /* Adds the job's budget and cost, if it has them, and returns the object. */
-json_t *gm_job_money_add(json_t *object, const struct gm_job_view *view);
+json_t *gm_job_budget_fields_add(json_t *object, const struct gm_job_view *view);
 /* Adds `replicas` and `inner_steps` for a DiLoCo job, and returns the object. */
 json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view);
 /* Adds how well the job was verified (client/assurance.h), as numbers and as text, and returns the

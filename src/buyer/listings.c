@@ -15,8 +15,8 @@ static json_int_t json_int_clamp(uint64_t number)
     return number > INT64_MAX ? INT64_MAX : (json_int_t)number;
 }
 
-static enum gm_status share_list(void *list, const struct gm_msg_share *share, uint32_t partition,
-                                 struct gm_error *err)
+static enum gm_status share_json_append(void *list, const struct gm_msg_share *share,
+                                        uint32_t partition, struct gm_error *err)
 {
     return gm_json_append(
         list,
@@ -39,7 +39,7 @@ enum gm_status gm_buyer_shares_list(struct gm_buyer *buyer, struct gm_error *err
 {
     json_t *list = json_array();
     GM_TRY(gm_call_result(buyer->call, json_pack("{s:o}", "shares", list), err));
-    return gm_market_shares(&buyer->market, share_list, list, err);
+    return gm_market_fair_shares_visit(&buyer->market, share_json_append, list, err);
 }
 
 /* ---- workers ---- */
@@ -131,7 +131,7 @@ static enum gm_status partition_workers_list(struct gm_market *market, json_t *l
 
 static enum gm_status workers_list(struct gm_buyer *buyer, struct gm_error *err)
 {
-    return gm_buyer_list(buyer, "workers", partition_workers_list, err);
+    return gm_buyer_partitions_collect(buyer, "workers", partition_workers_list, err);
 }
 
 gradmill_status gm_broker_workers_call(gradmill_context *context, gradmill_broker *broker)

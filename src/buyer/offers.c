@@ -46,7 +46,7 @@ static json_t *site_json(const struct told *told)
     }
     return json_pack("{s:s, s:s, s:s, s:I, s:o}", "card", gm_card_text(again, &card), "name",
                      card.name, "schema", gm_card_schema(text, &card), "people",
-                     (json_int_t)gm_card_people(&card), "policy", policy);
+                     (json_int_t)gm_card_people_count(&card), "policy", policy);
 }
 
 static json_t *sites_json(struct gm_bytes sites)
@@ -137,5 +137,5 @@ static enum gm_status partition_offers_list(struct gm_market *market, json_t *li
 
 enum gm_status gm_buyer_offers_list(struct gm_buyer *buyer, struct gm_error *err)
 {
-    return gm_buyer_list(buyer, "offers", partition_offers_list, err);
+    return gm_buyer_partitions_collect(buyer, "offers", partition_offers_list, err);
 }

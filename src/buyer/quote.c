@@ -22,7 +22,7 @@ struct notes {
 #define NOTE(notes, ...)                                                                           \
     (void)snprintf((notes)->at[(notes)->count++], GM_WIRE_TEXT_MAX, __VA_ARGS__)
 
-static void devices_note(const struct gm_market_quote *quoted, struct notes *notes)
+static void device_notes_add(const struct gm_market_quote *quoted, struct notes *notes)
 {
     const struct gm_estimate *quote = &quoted->quote;
     char sizes[3][GM_TEXT_SIZE_CHARS], beside[GM_WIRE_TEXT_MAX / 4] = "";
@@ -98,7 +98,7 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
                        const char *currency, struct notes *notes)
 {
     const struct gm_estimate *quote = &quoted->quote;
-    devices_note(quoted, notes);
+    device_notes_add(quoted, notes);
     if (quote->group.offered > 1) {
         char *note = notes->at[notes->count];
         NOTE(notes, "The job would use %u of a worker's %u equal devices", quote->group.used,

@@ -97,7 +97,7 @@ enum gm_status gm_market_settings_read(const struct gm_args *args, const char *l
     return gm_join_key_ensure(config.key, &out->key, err);
 }
 
-struct gm_market gm_market_of(const struct gm_market_settings *settings)
+struct gm_market gm_market_from_settings(const struct gm_market_settings *settings)
 {
     return (struct gm_market){.key = settings->key,
                               .broker = settings->line.broker,

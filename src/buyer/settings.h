@@ -49,6 +49,6 @@ enum gm_status gm_market_broker_read(const struct gm_args *args, const char *lin
                                      struct gm_market_settings *out,
                                      struct gm_error *err) GM_MUST_USE;
 /* Returns a client that is ready for gm_market_dial, and points into the settings. */
-struct gm_market gm_market_of(const struct gm_market_settings *settings);
+struct gm_market gm_market_from_settings(const struct gm_market_settings *settings);
 
 #endif

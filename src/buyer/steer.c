@@ -53,8 +53,8 @@ enum gm_status gm_buyer_priority_set(struct gm_buyer *buyer, struct gm_error *er
 
 /* ---- recomputing suspect steps ---- */
 
-static enum gm_status choice_read(const struct gm_args *args, struct gm_recheck_order *out,
-                                  struct gm_error *err)
+static enum gm_status recheck_options_read(const struct gm_args *args, struct gm_recheck_order *out,
+                                           struct gm_error *err)
 {
     const char *budget = gm_args_value(args, "--budget");
     *out = (struct gm_recheck_order){.name = gm_args_given(args, "--id"),
@@ -94,10 +94,10 @@ static enum gm_status recheck_order(struct gm_buyer *buyer, struct gm_error *err
     uint8_t id[GM_ID_BYTES];
     bool needed;
     GM_TRY(gm_buyer_job_find(buyer, GM_JOB_ONLY, id, err));
-    GM_TRY(choice_read(&buyer->call->args, &choice, err));
+    GM_TRY(recheck_options_read(&buyer->call->args, &choice, err));
     GM_TRY(gm_job_view_get(&buyer->market, id, &view, err));
     const bool contests = view.contestable;
-    GM_TRY(gm_market_recheck(&buyer->market, id, &choice, &needed, err));
+    GM_TRY(gm_market_job_recheck_request(&buyer->market, id, &choice, &needed, err));
     if (!needed)
         gm_call_log(
             buyer->call, GM_LOG_INFO, "%s",

@@ -101,7 +101,7 @@ static enum gm_status submission_read(struct gm_submission *submission, bool has
                : GM_OK;
 }
 
-bool gm_submission_is_of(const char *folder, const struct gm_hash *recipe, const uint8_t *job)
+bool gm_submission_matches_job(const char *folder, const struct gm_hash *recipe, const uint8_t *job)
 {
     char hex[GM_HASH_HEX_SIZE], id[GM_JOB_HEX_SIZE] = "", head[SUBMISSION_BYTES],
                                 *path = gm_path_join(folder, submission_name);
@@ -185,7 +185,7 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
     return GM_OK;
 }
 
-static enum gm_status file_retire(const char *folder, const char *name, struct gm_error *err)
+static enum gm_status file_rename_to_old(const char *folder, const char *name, struct gm_error *err)
 {
     char path[GM_PATH_MAX], aside[GM_PATH_MAX + sizeof ".old"];
     (void)snprintf(path, sizeof path, "%s/%s", folder, name);
@@ -204,6 +204,6 @@ enum gm_status gm_submission_other_move_aside(struct gm_call *call, const char *
     gm_hex_encode(hex, named, sizeof named);
     gm_call_log(call, GM_LOG_WARN, "%s was the folder of job %s, and no longer stands for it",
                 folder, hex);
-    GM_TRY(file_retire(folder, settings_name, err));
-    return file_retire(folder, submission_name, err);
+    GM_TRY(file_rename_to_old(folder, settings_name, err));
+    return file_rename_to_old(folder, submission_name, err);
 }

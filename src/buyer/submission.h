@@ -27,7 +27,8 @@ enum gm_status gm_submission_open(struct gm_submission *submission, const char *
                                   bool has_results, struct gm_error *err) GM_MUST_USE;
 /* Returns whether the folder's submission.txt names this recipe and, unless `job` is NULL, this job
    id. */
-bool gm_submission_is_of(const char *folder, const struct gm_hash *recipe, const uint8_t *job);
+bool gm_submission_matches_job(const char *folder, const struct gm_hash *recipe,
+                               const uint8_t *job);
 /* Renames another job's submission files to *.old, since the folder now has this job's weights. */
 enum gm_status gm_submission_other_move_aside(struct gm_call *call, const char *folder,
                                               const uint8_t job[static GM_ID_BYTES],

@@ -25,7 +25,7 @@ static json_t *tensor_profile_counts_json(const struct gm_market_natives *native
     return json_pack("{s:I, s:o}", "devices", (json_int_t)natives->device_count, "native", counts);
 }
 
-static json_t *sent_json(const struct gm_market_sent *sent)
+static json_t *submitted_job_json(const struct gm_market_sent *sent)
 {
     json_t *object =
         json_pack("{s:o, s:s, s:b, s:o, s:o, s:b}", "job", gm_json_hex(sent->id, GM_ID_BYTES),
@@ -55,7 +55,7 @@ static enum gm_status job_quote(struct gm_buyer *buyer, const struct gm_job_sour
 {
     struct gm_market *market = &buyer->market;
     struct gm_market_quote quoted;
-    GM_TRY(state != NULL ? gm_market_quote_state(market, state, budget, &quoted, err)
+    GM_TRY(state != NULL ? gm_market_quote_saved_job(market, state, budget, &quoted, err)
                          : gm_market_quote_job(market, source, budget, &quoted, err));
     return gm_call_result(buyer->call,
                           gm_market_quote_json(&quoted, budget, gm_market_currency(market)), err);
@@ -106,13 +106,13 @@ static enum gm_status job_send(void *ctx, const struct gm_composed *composed, ui
     return gm_submission_send(&recorded, *s->budget, s->sent, err);
 }
 
-static enum gm_status composed_send(void *ctx, const struct gm_composed *composed,
-                                    struct gm_error *err)
+static enum gm_status composed_job_send(void *ctx, const struct gm_composed *composed,
+                                        struct gm_error *err)
 {
     struct submission *s = ctx;
     const char *folder = gm_args_value(&s->buyer->call->args, "--out");
     s->misread = composed->recipe.fed && folder != NULL && composed->prompts->read.corrected > 0 &&
-                 !gm_submission_is_of(folder, &composed->recipe_name, NULL) &&
+                 !gm_submission_matches_job(folder, &composed->recipe_name, NULL) &&
                  gm_pretrained_has(folder, GM_SUBMISSION_FILE);
     if (composed->recipe.fed)
         return gm_buyer_fed_job_run(s->buyer, composed, folder, *s->budget, s->sent, err);
@@ -123,11 +123,12 @@ static enum gm_status source_send(struct submission *s, struct gm_job_source *so
                                   struct gm_error *err)
 {
     struct gm_market *market = &s->buyer->market;
-    const enum gm_status status = gm_market_compose(market, source, false, composed_send, s, err);
+    const enum gm_status status =
+        gm_market_compose(market, source, false, composed_job_send, s, err);
     if (status != GM_EXISTS || !s->misread || source->uncorrected_prompts)
         return status;
     source->uncorrected_prompts = true;
-    return gm_market_compose(market, source, false, composed_send, s, err);
+    return gm_market_compose(market, source, false, composed_job_send, s, err);
 }
 
 enum gm_status gm_buyer_job_submit(struct gm_buyer *buyer, struct gm_error *err)
@@ -164,7 +165,7 @@ enum gm_status gm_buyer_job_submit(struct gm_buyer *buyer, struct gm_error *err)
     if (status == GM_REFUSED && sent.needs_credits)
         return credits_needed_report(buyer, err);
     GM_TRY(status);
-    json_t *result = sent_json(&sent);
+    json_t *result = submitted_job_json(&sent);
     if (submission.awaited)
         (void)json_object_set_new(result, "awaited", json_true());
     return gm_call_result(buyer->call, result, err);

@@ -53,7 +53,7 @@ static enum gm_status option_value_set(struct gm_args *args, size_t index, const
 /* Normalizes a path argument, and rejects two mistakes of Windows shells: a stray quote and an
    unexpanded "~". A folder named "~" must never be created, because the obvious command to remove
    it removes the home folder. */
-static enum gm_status path_import(char *path, struct gm_error *err)
+static enum gm_status path_argument_normalize(char *path, struct gm_error *err)
 {
     const bool has_quote = strchr(path, '"') != NULL;
     const bool has_tilde = path[0] == '~' && strcspn(path, "/\\") == 1;
@@ -92,7 +92,7 @@ static enum gm_status option_parse(struct gm_args *args, int argc, char **argv, 
     char *value = equals != NULL ? equals + 1 : argv[++*at];
     /* The value's placeholder in the help text, such as FILE, tells whether it can be a path. */
     if (gm_text_word_find("DIR FILE KEY MODEL ROLE=PATH", option->value) != NULL)
-        GM_TRY(path_import(value, err));
+        GM_TRY(path_argument_normalize(value, err));
     return option_value_set(args, index, value, err);
 }
 
@@ -140,7 +140,7 @@ enum gm_status gm_args_parse(const struct gm_verb_text *text, int argc, char **a
                                 "more than %d arguments; to read many files, name their folder",
                                 GM_ARGS_VALUES_MAX);
         } else {
-            GM_TRY(path_import(argv[at], err));
+            GM_TRY(path_argument_normalize(argv[at], err));
             out->operands[out->operand_count++] = argument;
         }
     }

@@ -142,7 +142,7 @@ static const char *reason_field(enum gm_reason reason)
                                                : NULL;
 }
 
-static void variable_log(void *call, const char *line)
+static void env_variable_warning_log(void *call, const char *line)
 {
     gm_call_log(call, GM_LOG_WARN, "%s", line);
 }
@@ -169,7 +169,7 @@ gradmill_status gm_call_run(gradmill_context *context, const char *verb,
                                 ? GM_CANCELLED
                                 : gm_args_from_list(&text, options, &call.args, &err);
     if (status == GM_OK) {
-        gm_environment_tell(&call.args, variable_log, &call);
+        gm_environment_tell(&call.args, env_variable_warning_log, &call);
         status = work(&call, ctx, &err);
     }
     assert(context->waker.wake == NULL);
@@ -188,13 +188,13 @@ gradmill_status gm_call_run(gradmill_context *context, const char *verb,
     return (gradmill_status)status;
 }
 
-void gm_call_event(struct gm_call *call, json_t *event)
+void gm_call_event_emit(struct gm_call *call, json_t *event)
 {
     gradmill_context *context = call->context;
     struct gradmill_record record = {.object = event};
     if (event != NULL && context->callback != NULL) {
         (void)pthread_mutex_lock(&context->callback_mutex);
-        struct gm_locale *locale = gm_locale_use(gm_locale_host());
+        struct gm_locale *locale = gm_locale_use(gm_locale_global());
         context->callback(context->user, &record);
         (void)gm_locale_use(locale);
         (void)pthread_mutex_unlock(&context->callback_mutex);
@@ -204,7 +204,7 @@ void gm_call_event(struct gm_call *call, json_t *event)
 
 static void event_forward(void *call, const gradmill_record *event)
 {
-    gm_call_event(call, json_incref(event->object));
+    gm_call_event_emit(call, json_incref(event->object));
 }
 
 static gradmill_status reward_forward(void *user, const gradmill_record *batch, double *rewards,
@@ -235,13 +235,13 @@ const char *const *gm_call_reward_names(const struct gm_call *call, size_t *coun
     return names;
 }
 
-enum gm_status gm_call_reward(struct gm_call *call, json_t *batch, double *rewards, size_t count,
-                              struct gm_error *err)
+enum gm_status gm_call_rewards_compute(struct gm_call *call, json_t *batch, double *rewards,
+                                       size_t count, struct gm_error *err)
 {
     struct gradmill_record record = {.object = batch};
     if (batch == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    struct gm_locale *locale = gm_locale_use(gm_locale_host());
+    struct gm_locale *locale = gm_locale_use(gm_locale_global());
     const gradmill_status status =
         call->context->reward(call->context->user, &record, rewards, count);
     (void)gm_locale_use(locale);
@@ -258,7 +258,7 @@ bool gm_call_has_tools(const struct gm_call *call)
     return call->context->tools != NULL;
 }
 
-enum gm_status gm_call_tools(void *call, json_t *calls, json_t *results, struct gm_error *err)
+enum gm_status gm_call_tools_run(void *call, json_t *calls, json_t *results, struct gm_error *err)
 {
     const gradmill_context *context = ((const struct gm_call *)call)->context;
     const size_t count = json_array_size(calls);
@@ -268,7 +268,7 @@ enum gm_status gm_call_tools(void *call, json_t *calls, json_t *results, struct 
     struct gradmill_record batch = {.object = json_pack("{s:O}", "calls", calls)};
     if (batch.object == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    struct gm_locale *locale = gm_locale_use(gm_locale_host());
+    struct gm_locale *locale = gm_locale_use(gm_locale_global());
     const gradmill_status status = context->tools(context->user, &batch, &set, count);
     (void)gm_locale_use(locale);
     (void)gm_fpmode_enter(); /* The callback may have changed the floating-point mode. */
@@ -303,8 +303,8 @@ void gm_call_log(struct gm_call *call, enum gm_log_level level, const char *form
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    gm_call_event(call, json_pack("{s:s, s:s, s:o}", "event", "log", "level", levels[level], "text",
-                                  gm_json_text(text, strlen(text))));
+    gm_call_event_emit(call, json_pack("{s:s, s:s, s:o}", "event", "log", "level", levels[level],
+                                       "text", gm_json_text(text, strlen(text))));
 }
 
 static void warning_log(void *call, const char *line)
@@ -321,7 +321,7 @@ void gm_call_warn(struct gm_call *call, const struct gm_warnings *warnings)
 
 /* Calls the cancellation callback. The thread keeps running until it is joined, so that a process
    which is ended during a graceful shutdown leaks no finished thread. */
-static void *waker_main(void *arg)
+static void *cancel_thread_main(void *arg)
 {
     gradmill_context *context = arg;
     for (bool woken = false; !atomic_load(&context->waker.ending);) {
@@ -342,7 +342,7 @@ enum gm_status gm_call_cancel_hook_add(struct gm_call *call, void (*wake)(void *
     context->waker.wake = wake;
     context->waker.ctx = ctx;
     atomic_store(&context->waker.ending, false);
-    if (pthread_create(&context->waker.thread, NULL, waker_main, context) == 0)
+    if (pthread_create(&context->waker.thread, NULL, cancel_thread_main, context) == 0)
         return GM_OK;
     context->waker.wake = NULL;
     return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");

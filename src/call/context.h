@@ -29,7 +29,7 @@ gradmill_status gm_call_run(gradmill_context *context, const char *verb,
 
 /* These emit an event and set the call's result, and take ownership of the JSON object. An event
    that is NULL because memory ran out is dropped. Any thread may call them. */
-void gm_call_event(struct gm_call *call, json_t *event);
+void gm_call_event_emit(struct gm_call *call, json_t *event);
 enum gm_status gm_call_result(struct gm_call *call, json_t *result,
                               struct gm_error *err) GM_MUST_USE;
 /* Emits a "log" event with a human-readable message. Any thread may call it. */
@@ -47,14 +47,14 @@ bool gm_call_has_reward(const struct gm_call *call);
    only one, unnamed. */
 const char *const *gm_call_reward_names(const struct gm_call *call, size_t *count);
 /* Calls the user's reward function, and takes ownership of `batch`. */
-enum gm_status gm_call_reward(struct gm_call *call, json_t *batch, double *rewards, size_t count,
-                              struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_call_rewards_compute(struct gm_call *call, json_t *batch, double *rewards,
+                                       size_t count, struct gm_error *err) GM_MUST_USE;
 
 bool gm_call_has_tools(const struct gm_call *call);
 /* Calls the user's function that runs a model's tool calls. This is a gm_tool_runner
    (rollout/episodes.h) whose `ctx` is the struct gm_call. */
-enum gm_status gm_call_tools(void *call, json_t *calls, json_t *results,
-                             struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_call_tools_run(void *call, json_t *calls, json_t *results,
+                                 struct gm_error *err) GM_MUST_USE;
 
 /* Registers a cancellation callback, for work that blocks instead of polling `cancelled`. Another
    thread calls `wake` once if the context is cancelled before gm_call_cancel_hook_remove, or

@@ -61,7 +61,7 @@ static const struct row {
     {"worker", "without --http", "--http-token"},
 };
 
-static bool has_mark(const struct gm_args *args, const char *mark)
+static bool has_option_or_operand(const struct gm_args *args, const char *mark)
 {
     if (mark[0] != '-')
         return args->operand_count > 0 &&
@@ -70,30 +70,32 @@ static bool has_mark(const struct gm_args *args, const char *mark)
 }
 
 /* Finds the first of the options or operands named in `form` that the command line has. */
-static bool mark_find(const struct gm_args *args, const char *form, char out[static WORD_CHARS])
+static bool given_argument_find(const struct gm_args *args, const char *form,
+                                char out[static WORD_CHARS])
 {
     for (const char *at = strchr(form, ' '); at != NULL; at = strchr(at + 1, ' ')) {
         (void)snprintf(out, WORD_CHARS, "%.*s", (int)strcspn(at + 1, " "), at + 1);
-        if (strcmp(out, "or") != 0 && has_mark(args, out))
+        if (strcmp(out, "or") != 0 && has_option_or_operand(args, out))
             return true;
     }
     return false;
 }
 
 /* Returns whether the row applies to this command line, and if so appends the reason to `line`. */
-static bool row_explain(const struct row *row, const struct gm_args *args, const char *named,
-                        char line[static LINE_CHARS])
+static bool ignore_reason_append(const struct row *row, const struct gm_args *args,
+                                 const char *named, char line[static LINE_CHARS])
 {
     char mark[WORD_CHARS];
     const bool with = gm_text_word_find(row->form, "with") != NULL;
-    if (gm_text_word_find(row->form, "for") != NULL ? strcmp(row->form, named) != 0
-                                                    : mark_find(args, row->form, mark) != with)
+    if (gm_text_word_find(row->form, "for") != NULL
+            ? strcmp(row->form, named) != 0
+            : given_argument_find(args, row->form, mark) != with)
         return false;
     gm_text_append(line, LINE_CHARS, "%s%s", with ? "with " : row->form, with ? mark : "");
     return true;
 }
 
-static bool row_ignores(const struct row *row, const char *verb, const char *option)
+static bool row_ignores_option(const struct row *row, const char *verb, const char *option)
 {
     const bool inverted = gm_text_word_find(row->ignored, "but") != NULL;
     return strcmp(row->verb, verb) == 0 &&
@@ -109,8 +111,8 @@ void gm_forms_tell(const struct gm_args *args, const char *named,
             continue;
         (void)snprintf(line, sizeof line, "%s has no effect ", option->name);
         for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
-            if (row_ignores(row, args->text->name, option->name) &&
-                row_explain(row, args, named, line)) {
+            if (row_ignores_option(row, args->text->name, option->name) &&
+                ignore_reason_append(row, args, named, line)) {
                 tell(ctx, line);
                 break;
             }

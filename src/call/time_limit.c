@@ -16,7 +16,7 @@ enum gm_status gm_time_limit_read(const struct gm_args *args, uint64_t now_ms, u
     if (until != NULL) {
         uint32_t day_s;
         GM_TRY(gm_hours_time_parse("--until", until, &day_s, err));
-        const uint64_t until_ms = gm_hours_until_s(day_s, unix_s, gm_week_local_s) * 1000;
+        const uint64_t until_ms = gm_hours_until_s(day_s, unix_s, gm_week_local_offset_s) * 1000;
         left_ms = left_ms != 0 && left_ms < until_ms ? left_ms : until_ms;
     }
     if (left_ms != 0 && left_ms <= UINT64_MAX - out->begin_ms)

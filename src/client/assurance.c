@@ -13,25 +13,25 @@ const char *gm_assurance_text(const struct gm_job_view *view, char out[static GM
     if (strcmp(view->profile, gm_profile_name(GM_PROFILE_FAST)) == 0 ||
         strcmp(view->profile, gm_profile_name(GM_PROFILE_PRIVATE)) == 0)
         return out;
-    gm_assurance_append(&(struct gm_assurance){.stored = view->stored_steps,
-                                               .ahead = view->step - view->stored_steps,
-                                               .trusted = view->trusted_steps,
-                                               .confirmed = view->confirmed_steps,
-                                               .unrecorded = view->unrecorded_steps,
-                                               .single = view->single_steps,
-                                               .moved = view->moved_steps,
-                                               .doubtful = view->doubtful_steps,
-                                               .disputed = view->disputed_steps,
-                                               .disputes = view->disputes,
-                                               .second = view->second,
-                                               .rounds = view->replicas != 0,
-                                               .fed = view->fed != 0,
-                                               .unreached = view->unreached},
-                        out);
+    gm_assurance_text_append(&(struct gm_assurance){.stored = view->stored_steps,
+                                                    .ahead = view->step - view->stored_steps,
+                                                    .trusted = view->trusted_steps,
+                                                    .confirmed = view->confirmed_steps,
+                                                    .unrecorded = view->unrecorded_steps,
+                                                    .single = view->single_steps,
+                                                    .moved = view->moved_steps,
+                                                    .doubtful = view->doubtful_steps,
+                                                    .disputed = view->disputed_steps,
+                                                    .disputes = view->disputes,
+                                                    .second = view->second,
+                                                    .rounds = view->replicas != 0,
+                                                    .fed = view->fed != 0,
+                                                    .unreached = view->unreached},
+                             out);
     return out;
 }
 
-const char *gm_assurance_second_name(const struct gm_job_view *view)
+const char *gm_assurance_replica_choice_name(const struct gm_job_view *view)
 {
     static const char *const names[] = {
         [GM_SECOND_WEIGHTED] = "weighted", [GM_SECOND_EVEN] = "even", [GM_SECOND_NAMED] = "named"};

@@ -13,7 +13,7 @@
 const char *gm_assurance_text(const struct gm_job_view *view, char out[static GM_ASSURANCE_CHARS]);
 /* Returns how the second worker that repeats the job's steps is chosen: "weighted", "even" or
    "named". Returns NULL if the job has none. */
-const char *gm_assurance_second_name(const struct gm_job_view *view);
+const char *gm_assurance_replica_choice_name(const struct gm_job_view *view);
 /* Prints the lines of gm_assurance_text, aligned in a column to the right of `label`. */
 void gm_assurance_print(FILE *stream, const char *label, const char *lines);
 

@@ -86,7 +86,7 @@ static enum gm_status broker_conversion_await(const struct gm_market *market, co
 
 /* Asks the broker to build the model's config from the Hub too, and returns whether it did. The
    config holds the tokenizer, which is most of what remains to be uploaded of a published model. */
-static bool config_offer(const struct gm_market *market, const struct gm_composed *composed)
+static bool config_build_request(const struct gm_market *market, const struct gm_composed *composed)
 {
     struct gm_base_manifest manifest = {.count = 0};
     struct gm_hash root;
@@ -117,8 +117,8 @@ static bool is_stopped(void *ctx)
 
 /* Workers may be able to download from the Hub even if the broker cannot, or has no room for the
    files. */
-void gm_market_base_disclose(struct gm_market *market, const struct gm_composed *composed,
-                             struct gm_market_base *base)
+void gm_market_base_expose_if_public(struct gm_market *market, const struct gm_composed *composed,
+                                     struct gm_market_base *base)
 {
     static const struct gm_hash none;
     const struct gm_hub_watch watch = {.stopped = is_stopped, .ctx = market};
@@ -149,9 +149,9 @@ static const char *hub_obstacle_find(const struct gm_market *market, const struc
                : NULL;
 }
 
-enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_composed *composed,
-                                    bool restricted, struct gm_market_base *out,
-                                    struct gm_error *err)
+enum gm_status gm_market_base_hub_fetch_request(struct gm_market *market,
+                                                const struct gm_composed *composed, bool restricted,
+                                                struct gm_market_base *out, struct gm_error *err)
 {
     const struct gm_base_manifest *base = &composed->base;
     const char *obstacle = hub_obstacle_find(market, &composed->recipe, restricted);
@@ -169,7 +169,7 @@ enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_co
         if (status == GM_CANCELLED)
             return gm_error_set(err, status, "stopped");
         out->derived = status == GM_OK;
-        out->config_derived = out->derived && config_offer(market, composed);
+        out->config_derived = out->derived && config_build_request(market, composed);
         if (out->derived)
             out->manifest = manifest;
         else if (status != GM_UNTRUSTED && status != GM_REFUSED)

@@ -21,13 +21,14 @@ struct gm_market_base {
 
 /* Asks the broker to fetch and convert the base model, waits for that, and tells the user whether
    the model will be uploaded. Fails only if the broker is unreachable or the call is cancelled. */
-enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_composed *composed,
-                                    bool restricted, struct gm_market_base *out,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_base_hub_fetch_request(struct gm_market *market,
+                                                const struct gm_composed *composed, bool restricted,
+                                                struct gm_market_base *out,
+                                                struct gm_error *err) GM_MUST_USE;
 /* Sets base->manifest if the Hub confirms that a withheld base model is public; workers are never
    told a private model's name. Call it after the upload, when an outage of the Hub may be over. */
-void gm_market_base_disclose(struct gm_market *market, const struct gm_composed *composed,
-                             struct gm_market_base *base);
+void gm_market_base_expose_if_public(struct gm_market *market, const struct gm_composed *composed,
+                                     struct gm_market_base *base);
 
 /* Saves the base model's manifest in `dir`, the folder of a saved job, and fills `store` with the
    model from the user's Hub cache if it is there. Failures are ignored, since both are optional. */

@@ -60,7 +60,7 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
     }
     gm_op_set_add_program(&out->operations, programs->gradient);
     out->features = gm_fit_features(programs->gradient);
-    GM_TRY(gm_estimate_audit(recipe, programs, audit_samples, &out->audit, err));
+    GM_TRY(gm_estimate_audit_costs(recipe, programs, audit_samples, &out->audit, err));
     /* If a sampled audit exceeded the limits, any audit of a segment may do so. The estimate then
        assumes that every result is replayed. */
     out->owed_ppm = out->audit.limited ? GM_PPM : gm_audit_owed_ppm(out->audit.unreached.ppm);
@@ -86,7 +86,7 @@ static bool device_can_compute(const struct view *view, const struct gm_estimate
            (device->trusted || device->price_min <= view->market->price);
 }
 
-bool gm_estimate_takes_shards(const struct view *view, const struct gm_estimate_device *device)
+bool gm_estimate_can_run_shards(const struct view *view, const struct gm_estimate_device *device)
 {
     const double up_s = upload_s(view, device, view->job->sizes.upload_bytes[GM_TASK_GRADIENT]);
     return device_can_compute(view, device) &&
@@ -112,12 +112,13 @@ static bool device_supports_segments(const struct gm_recipe *recipe,
            (gm_fit_recipe_features(recipe) & ~device->features) == 0;
 }
 
-bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimate_device *device)
+bool gm_estimate_can_run_segments(const struct view *view, const struct gm_estimate_device *device)
 {
     const struct gm_recipe inner = gm_diloco_inner(&view->job->recipe), *recipe = &inner;
     const struct gm_fit_offer offer = device_fit_offer(device);
     return device_can_compute(view, device) && gm_segment_suits(recipe) &&
-           gm_fit_segment(&view->job->sizes, &offer) && device_supports_segments(recipe, device);
+           gm_fit_offer_can_run_segment(&view->job->sizes, &offer) &&
+           device_supports_segments(recipe, device);
 }
 
 static double step_ms(const struct view *view, const struct gm_estimate_device *device)
@@ -125,8 +126,8 @@ static double step_ms(const struct view *view, const struct gm_estimate_device *
     return 1000 * compute_s(device, (double)view->job->sizes.cost.step_flops);
 }
 
-static struct gm_group_step group_step(const struct view *view,
-                                       const struct gm_estimate_device *device)
+static struct gm_group_step group_step_estimate(const struct view *view,
+                                                const struct gm_estimate_device *device)
 {
     return gm_group_step_make(&view->job->recipe, &view->job->sizes, (double)device->flops_per_s);
 }
@@ -137,7 +138,7 @@ static double group_speedup(const struct view *view, const struct gm_estimate_de
 {
     if (device->group_devices < 2 || gm_diloco_is_outer(&view->job->recipe))
         return 1;
-    const struct gm_group_step step = group_step(view, device);
+    const struct gm_group_step step = group_step_estimate(view, device);
     return gm_group_speedup(&step, gm_group_size(&step, device->group_devices, INFINITY));
 }
 
@@ -208,7 +209,7 @@ static const struct gm_estimate_device *trainer_find(const struct view *view)
             (double)device->flops_per_s * (device->trusted ? 0.5
                                            : established   ? group_speedup(view, device)
                                                            : 1);
-        if (rate > best_rate && gm_estimate_takes_segments(view, device)) {
+        if (rate > best_rate && gm_estimate_can_run_segments(view, device)) {
             best = device;
             best_rate = rate;
         }
@@ -223,7 +224,7 @@ static int replayer_rank(const struct gm_estimate_device *device,
 {
     if (!device->trusted)
         return 1;
-    return gm_fit_keeps_up((double)device->flops_per_s, (double)trainer->flops_per_s) ? 2 : 0;
+    return gm_fit_is_fast_enough((double)device->flops_per_s, (double)trainer->flops_per_s) ? 2 : 0;
 }
 
 /* Returns the device that would recompute a segment of `flops` to verify it, or NULL. */
@@ -234,7 +235,7 @@ const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *vi
     const struct gm_estimate_device *found = NULL;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        if (device->owner != trainer->owner && gm_estimate_takes_segments(view, device) &&
+        if (device->owner != trainer->owner && gm_estimate_can_run_segments(view, device) &&
             gm_fit_replay_is_timely((double)device->flops_per_s, (double)trainer->flops_per_s,
                                     flops, view->market->segment_ms) &&
             (found == NULL || replayer_rank(device, trainer) > replayer_rank(found, trainer)))
@@ -250,8 +251,8 @@ struct segments {
     double evaluations;
 };
 
-static struct segments segments_cut(const struct view *view,
-                                    const struct gm_estimate_device *trainer, bool checked)
+static struct segments segments_simulate(const struct view *view,
+                                         const struct gm_estimate_device *trainer, bool checked)
 {
     const struct gm_estimate_job *job = view->job;
     const double up_s = upload_s(view, trainer, job->sizes.state_bytes);
@@ -265,7 +266,8 @@ static struct segments segments_cut(const struct view *view,
             .step_ms = step_ms(view, trainer) / group_speedup(view, trainer),
             .upload_ms = 1000 * up_s,
             .first = first,
-            .end_max = gm_length_end_max(&job->recipe, first, job->recipe.step_count, checked),
+            .end_max = gm_length_segment_end_step_max(&job->recipe, first, job->recipe.step_count,
+                                                      checked),
             .steps_max = trainer->trusted
                              ? UINT64_MAX
                              : gm_audit_segment_steps_max((uint64_t)fmin(trust, UINT32_MAX))});
@@ -277,7 +279,7 @@ static struct segments segments_cut(const struct view *view,
         /* A state is uploaded while the next segment runs. */
         all.seconds += all.count == 0 ? own_s : fmax(own_s, up_s);
         all.count++;
-        all.evaluations += checked && gm_length_evaluation_decides(&job->recipe, first + steps);
+        all.evaluations += checked && gm_length_step_may_be_best(&job->recipe, first + steps);
         trust += audits;
     }
     all.seconds += up_s;
@@ -286,7 +288,8 @@ static struct segments segments_cut(const struct view *view,
 
 /* Estimates the job in segments on `trainer`. A segment is replayed whole or not at all, so a job
    of few segments rarely costs the mean, and the median number of replays is used instead. */
-static struct plan trainer_plan(const struct view *view, const struct gm_estimate_device *trainer)
+static struct plan trainer_plan_estimate(const struct view *view,
+                                         const struct gm_estimate_device *trainer)
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_recipe *recipe = &job->recipe;
@@ -297,7 +300,7 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
     const bool checked = !trainer->trusted && !twins &&
                          (view->market->features & GM_FEATURE_TWINS) != 0 &&
                          gm_estimate_replayer_find(view, trainer, 0) != NULL;
-    const struct segments all = segments_cut(view, trainer, checked);
+    const struct segments all = segments_simulate(view, trainer, checked);
     const double count =
         /* The first and the last segment are short, and do not count. */
         fmax(1, all.count - all.evaluations - 2);
@@ -331,7 +334,7 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
                                                     group_speedup(view, second));
     plan.flops = flops + plan.checks_flops + job->trusted_init_flops;
     for (size_t i = 0; i < view->market->device_count; i++)
-        plan.device_count += gm_estimate_takes_segments(view, &view->market->devices[i]);
+        plan.device_count += gm_estimate_can_run_segments(view, &view->market->devices[i]);
     return plan;
 }
 
@@ -348,12 +351,12 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
             ? INFINITY
             : gm_group_speedup_max_with_twin((double)trainer->flops_per_s,
                                              (double)twin->flops_per_s * group_speedup(view, twin));
-    const struct gm_group_step step = group_step(view, trainer);
+    const struct gm_group_step step = group_step_estimate(view, trainer);
     const struct gm_group_use use =
-        gm_group_use_make(recipe, &step, trainer->group_devices, gain_max);
+        gm_group_device_usage_estimate(recipe, &step, trainer->group_devices, gain_max);
     struct gm_estimate_device limited = *trainer;
     limited.group_devices = use.used;
-    struct plan plan = trainer_plan(view, &limited);
+    struct plan plan = trainer_plan_estimate(view, &limited);
     plan.group = use;
     return plan;
 }
@@ -369,8 +372,8 @@ static struct plan plan_choose(const struct view *view)
             .trusted = device->trusted,
             .fits_shards = device_can_compute(view, device),
             .fits_the_rest = gm_estimate_takes_trusted_tasks(view, device),
-            .uploads_slowly = !gm_estimate_takes_shards(view, device),
-            .fits_segments = gm_estimate_takes_segments(view, device),
+            .uploads_slowly = !gm_estimate_can_run_shards(view, device),
+            .fits_segments = gm_estimate_can_run_segments(view, device),
             .flops_per_s = (double)device->flops_per_s,
             .gain = group_speedup(view, device),
             .upload_ms = 1000 * upload_s(view, device, job->sizes.upload_bytes[GM_TASK_GRADIENT])};
@@ -418,7 +421,7 @@ static struct plan plan_without_devices(const struct gm_estimate_job *job,
 
 /* Estimates a job whose buyer supplies the data step by step. That data is not known yet, so the
    result is an upper bound. */
-static struct plan fed_plan(const struct view *view)
+static struct plan fed_job_plan_estimate(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_estimate_device *trainer = trainer_find(view);
@@ -429,7 +432,7 @@ static struct plan fed_plan(const struct view *view)
        generated tokens. */
     own.replay_ppm -= job->owed_ppm;
     plan.checks_flops =
-        steps_remaining(job) * (gm_feed_checks_flops(&own, &job->sizes.cost.fed) +
+        steps_remaining(job) * (gm_feed_verification_flops(&own, &job->sizes.cost.fed) +
                                 (double)job->sizes.cost.step_flops * job->owed_ppm / GM_PPM);
     plan.flops = steps_remaining(job) * (double)job->sizes.cost.step_flops + plan.checks_flops +
                  job->trusted_init_flops;
@@ -439,7 +442,7 @@ static struct plan fed_plan(const struct view *view)
 
 /* Returns a lower bound on a fed job's work. Only the full batches count, since the others, such as
    an evaluation's, may have just one rollout task. */
-static double least_flops(const struct gm_estimate_job *job)
+static double fed_job_min_flops(const struct gm_estimate_job *job)
 {
     const double step_flops = (double)gm_feed_least_flops(&job->recipe, &job->sizes.cost.fed);
     return fmax(job->full_batches, 1.0 / job->recipe.shard_count) * step_flops;
@@ -448,7 +451,7 @@ static double least_flops(const struct gm_estimate_job *job)
 static struct plan plan_make(const struct view *view)
 {
     if (view->job->recipe.fed)
-        return fed_plan(view);
+        return fed_job_plan_estimate(view);
     if (gm_diloco_is_outer(&view->job->recipe))
         return gm_estimate_rounds_plan(view);
     const struct plan plan = plan_choose(view);
@@ -456,7 +459,7 @@ static struct plan plan_make(const struct view *view)
 }
 
 /* Only a trusted worker makes a job's initial state, in whatever mode the steps run. */
-static bool can_begin(const struct view *view)
+static bool can_run_init_task(const struct view *view)
 {
     bool can = !view->job->initialises;
     for (size_t i = 0; i < view->market->device_count; i++) {
@@ -476,8 +479,8 @@ static uint64_t round_up(double nano)
     return (whole + unit - 1) / unit * unit;
 }
 
-static void rounds_describe(const struct gm_estimate_job *job, const struct plan *plan,
-                            struct gm_estimate *quote)
+static void quote_rounds_fill(const struct gm_estimate_job *job, const struct plan *plan,
+                              struct gm_estimate *quote)
 {
     quote->rounds = (struct gm_estimate_rounds){
         .count = job->recipe.step_count - job->first_step,
@@ -530,20 +533,20 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     }
     quote.cost_nano = plan.flops * nano_per_flop;
     if (job->recipe.tariff == GM_TARIFF_ANSWERS)
-        quote.cost_low_nano = least_flops(job) * nano_per_flop;
+        quote.cost_low_nano = fed_job_min_flops(job) * nano_per_flop;
     quote.checks_nano = plan.checks_flops * nano_per_flop;
     quote.device_count = plan.device_count;
     quote.in_segments = plan.in_segments;
     quote.group = plan.group;
     quote.lacks_second = plan.lacks_second;
     quote.lacks_trusted = plan.lacks_trusted ||
-                          !can_begin(&(struct view){job, market, false, HUGE_VAL}) ||
+                          !can_run_init_task(&(struct view){job, market, false, HUGE_VAL}) ||
                           (plan.device_count > 0 && !plan.in_segments && plan.seconds == 0);
     const bool starts =
         quote.has_trusted && !quote.lacks_trusted && !quote.lacks_segments && plan.device_count > 0;
     quote.seconds = starts && rated ? plan.seconds : 0;
     quote.seconds_high = quote.seconds > 0 ? fmax(quote.seconds, slow.seconds) : 0;
     if (gm_diloco_is_outer(&job->recipe))
-        rounds_describe(job, &plan, &quote);
+        quote_rounds_fill(job, &plan, &quote);
     return quote;
 }

@@ -28,7 +28,7 @@ static enum gm_status segment_audit_cost_add(const struct gm_recipe *recipe,
         token.nonce[0] = (uint8_t)i;
         GM_TRY(audit_limit_record(gm_answer_cost(program, &token, &cost, err), audit));
         audit->bytes += weight * (double)cost.size_bytes;
-        audit->ms += weight * gm_speed_answer_ms(&cost);
+        audit->ms += weight * gm_speed_audit_answer_ms(&cost);
     }
     return GM_OK;
 }
@@ -52,9 +52,9 @@ static enum gm_status shard_audit_cost_add(const struct gm_recipe *recipe,
     return GM_OK;
 }
 
-enum gm_status gm_estimate_audit(const struct gm_recipe *recipe,
-                                 const struct gm_recipe_programs *programs, uint64_t samples,
-                                 struct gm_estimate_audit *out, struct gm_error *err)
+enum gm_status gm_estimate_audit_costs(const struct gm_recipe *recipe,
+                                       const struct gm_recipe_programs *programs, uint64_t samples,
+                                       struct gm_estimate_audit *out, struct gm_error *err)
 {
     const struct gm_recipe inner = gm_diloco_inner(recipe);
     const struct gm_recipe_programs own = gm_diloco_inner_programs(programs);

@@ -94,7 +94,7 @@ static inline bool task_fits_device(const struct view *view,
                                     const struct gm_estimate_device *device, enum gm_task_kind kind)
 {
     const struct gm_fit_offer offer = device_fit_offer(device);
-    return gm_fit_task(&view->job->sizes, kind, &offer);
+    return gm_fit_offer_can_run_task(&view->job->sizes, kind, &offer);
 }
 
 /* The estimate for one way to run a job. Costs are in FLOPs at the full price. */
@@ -113,9 +113,10 @@ struct plan {
     bool lacks_second;
 };
 
-enum gm_status gm_estimate_audit(const struct gm_recipe *recipe,
-                                 const struct gm_recipe_programs *programs, uint64_t samples,
-                                 struct gm_estimate_audit *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_estimate_audit_costs(const struct gm_recipe *recipe,
+                                       const struct gm_recipe_programs *programs, uint64_t samples,
+                                       struct gm_estimate_audit *out,
+                                       struct gm_error *err) GM_MUST_USE;
 /* Returns whether the job's segments must wait for another worker to replay them, however slow that
    worker is, because audits cannot check enough of the work. */
 static inline bool has_mandatory_replays(const struct view *view)
@@ -130,12 +131,12 @@ double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_d
                              double steps, double audits);
 /* Returns the minimum probability, in parts per million, that a provider's step is audited. */
 uint32_t gm_estimate_audit_ppm(const struct view *view, const struct gm_estimate_device *device);
-bool gm_estimate_takes_shards(const struct view *view, const struct gm_estimate_device *device);
+bool gm_estimate_can_run_shards(const struct view *view, const struct gm_estimate_device *device);
 /* Returns whether the device is trusted and can run the reductions, updates and evaluations, which
    only trusted workers get when a job runs in shards. */
 bool gm_estimate_takes_trusted_tasks(const struct view *view,
                                      const struct gm_estimate_device *device);
-bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimate_device *device);
+bool gm_estimate_can_run_segments(const struct view *view, const struct gm_estimate_device *device);
 const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *view,
                                                            const struct gm_estimate_device *trainer,
                                                            double flops);

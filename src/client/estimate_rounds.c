@@ -49,7 +49,7 @@ struct gm_estimate_job gm_estimate_job_with_diloco(const struct gm_estimate_job 
     out.trusted_init_flops = (double)outer_state_bytes(job) * GM_COST_FLOPS_A_BYTE;
     out.sizes.weights_bytes = job->weights_bytes;
     out.sizes.delivery_bytes = job->update_bytes;
-    out.sizes.waiting = gm_results_waiting(&inner);
+    out.sizes.waiting = gm_job_waiting_results_max(&inner);
     out.sizes.memory[GM_TASK_PACK] = job->sizes.memory[GM_TASK_UPDATE];
     out.sizes.memory[GM_TASK_UPDATE] = (struct gm_task_memory){
         .plain_bytes = outer_bytes, .least_bytes = outer_bytes, .offloaded_bytes = outer_bytes};
@@ -68,8 +68,8 @@ static double replica_audit_count(const struct view *view, const struct gm_estim
                                                         : gm_estimate_audit_ppm(view, device));
 }
 
-static double replica_s(const struct view *view, const struct gm_estimate_device *device,
-                        double steps)
+static double replica_duration_s(const struct view *view, const struct gm_estimate_device *device,
+                                 double steps)
 {
     return gm_estimate_segment_s(view, device, steps,
                                  device->trusted ? 0 : replica_audit_count(view, device, steps));
@@ -79,7 +79,7 @@ static uint32_t capable_device_count(const struct view *view)
 {
     uint32_t count = 0;
     for (size_t i = 0; i < view->market->device_count; i++)
-        count += gm_estimate_takes_segments(view, &view->market->devices[i]);
+        count += gm_estimate_can_run_segments(view, &view->market->devices[i]);
     return count;
 }
 
@@ -92,14 +92,14 @@ static size_t trainers_find(const struct view *view,
     size_t count = 0;
     for (size_t i = 0; i < market->device_count; i++) {
         if (market->devices[i].flops_per_s > best_rate &&
-            gm_estimate_takes_segments(view, &market->devices[i]))
+            gm_estimate_can_run_segments(view, &market->devices[i]))
             best_rate = market->devices[i].flops_per_s;
     }
     for (size_t i = 0; i < market->device_count; i++) {
         const struct gm_estimate_device *device = &market->devices[i];
         const double rate = (double)device->flops_per_s;
-        if (gm_estimate_takes_segments(view, device) &&
-            (device->trusted ? gm_fit_keeps_up(rate, (double)best_rate)
+        if (gm_estimate_can_run_segments(view, device) &&
+            (device->trusted ? gm_fit_is_fast_enough(rate, (double)best_rate)
                              : gm_fit_is_worth_a_replica(rate, (double)best_rate,
                                                          view->job->recipe.shard_count)))
             trainers[count++] = device;
@@ -116,7 +116,7 @@ struct round {
 };
 
 /* How many standard deviations the largest of n draws lies above their mean: about sqrt(2 ln n). */
-static double deviations_of_largest(size_t n)
+static double expected_max_z_score(size_t n)
 {
     double ln = 0;
     for (size_t i = 1; i < n; i++)
@@ -137,13 +137,13 @@ static struct round round_simulate(const struct view *view,
         double end_s = HUGE_VAL;
         for (size_t i = 0; i < count; i++) {
             const double up_s = upload_s(view, trainers[i], job->update_bytes);
-            const double own_s = busy_s[i] + replica_s(view, trainers[i], steps) + up_s +
+            const double own_s = busy_s[i] + replica_duration_s(view, trainers[i], steps) + up_s +
                                  up_s / DOWN_TIMES + (trainers[i]->trusted ? ROUND_S : 0);
             next = own_s < end_s ? i : next;
             end_s = fmin(end_s, own_s);
         }
         const struct gm_estimate_device *device = trainers[next];
-        const double own_s = replica_s(view, device, steps);
+        const double own_s = replica_duration_s(view, device, steps);
         busy_s[next] += fmax(own_s, upload_s(view, device, job->update_bytes));
         round.seconds = fmax(round.seconds, end_s);
         round.start_s =
@@ -157,7 +157,7 @@ static struct round round_simulate(const struct view *view,
      */
     const size_t providers = gm_u64_min(count, job->recipe.shard_count - round.by_trusted);
     if (round.provider != NULL)
-        round.seconds += deviations_of_largest(providers) *
+        round.seconds += expected_max_z_score(providers) *
                          sqrt(replica_audit_count(view, round.provider, steps)) *
                          gm_estimate_audit_s(view, round.provider);
     return round;
@@ -187,7 +187,7 @@ static double outer_step_s(const struct gm_estimate_job *job,
 
 /* ---- all rounds ---- */
 
-static double round_evaluations(const struct gm_estimate_job *job)
+static double evaluation_count(const struct gm_estimate_job *job)
 {
     const struct gm_recipe *recipe = &job->recipe;
     if (recipe->evaluate_every == 0)
@@ -207,8 +207,7 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
         recipe->diloco.step_count - gm_diloco_steps_after(&recipe->diloco, job->first_step);
     const struct round round = round_simulate(view, trainers, count, steps / fmax(1, rounds));
     const double replica_flops = steps / fmax(1, rounds) * (double)job->sizes.cost.step_flops;
-    const double evaluations_flops =
-        round_evaluations(job) * (double)job->sizes.cost.evaluate_flops;
+    const double evaluations_flops = evaluation_count(job) * (double)job->sizes.cost.evaluate_flops;
     const bool unchecked =
         count > 0 && recipe->replicate_ppm != GM_PPM &&
         (round.provider == NULL ||

@@ -7,7 +7,7 @@ static const double TASK_S = 0.01; /* the seconds of messaging overhead per task
 
 /* Returns the fastest trusted device that can run the reductions, updates and evaluations, or
    NULL. */
-static const struct gm_estimate_device *trusted_find(const struct view *view)
+static const struct gm_estimate_device *fastest_trusted_device_find(const struct view *view)
 {
     const struct gm_estimate_device *best = NULL;
     for (size_t i = 0; i < view->market->device_count; i++) {
@@ -19,7 +19,7 @@ static const struct gm_estimate_device *trusted_find(const struct view *view)
     return best;
 }
 
-static double shard_s(const struct view *view, const struct gm_estimate_device *device)
+static double shard_duration_s(const struct view *view, const struct gm_estimate_device *device)
 {
     return hashed_steps_s(view, device, view->job->gradient_flops) + TASK_S;
 }
@@ -42,10 +42,11 @@ static double audit_check_s(const struct view *view, const struct gm_estimate_de
 /* How long a step waits for a provider's shard before the trusted worker computes it. */
 static double shard_timeout_s(const struct view *view)
 {
-    const struct gm_estimate_device *trusted = trusted_find(view);
+    const struct gm_estimate_device *trusted = fastest_trusted_device_find(view);
     return trusted == NULL || trusted->flops_per_s == 0
                ? HUGE_VAL
-               : gm_fit_backup_after_ms(1000 * shard_s(view, trusted), GM_MODE_LEASE_MS_DEFAULT) /
+               : gm_fit_backup_after_ms(1000 * shard_duration_s(view, trusted),
+                                        GM_MODE_LEASE_MS_DEFAULT) /
                      1000;
 }
 
@@ -57,8 +58,8 @@ struct team {
 
 /* Removes from the team each trusted worker that is so much slower than `provider` that it would
    delay every step. */
-static void slow_trusted_drop(const struct view *view, const struct gm_estimate_device *provider,
-                              struct team *team)
+static void trusted_stragglers_remove(const struct view *view,
+                                      const struct gm_estimate_device *provider, struct team *team)
 {
     const struct gm_estimate_job *job = view->job;
     const double fast_s = compute_s(provider, job->gradient_flops) +
@@ -73,7 +74,7 @@ static void slow_trusted_drop(const struct view *view, const struct gm_estimate_
 
 /* Chooses the devices that compute shards, leaving out providers whose results would come too late.
    If shards outnumber devices, a provider takes a second one, whose upload waits for the first. */
-static struct team team_make(const struct view *view, bool with_providers)
+static struct team shard_devices_choose(const struct view *view, bool with_providers)
 {
     const size_t count = view->market->device_count;
     const double uploads = view->job->recipe.shard_count > count ? 2 : 1;
@@ -81,14 +82,15 @@ static struct team team_make(const struct view *view, bool with_providers)
     struct team team = {.providers = 0};
     for (size_t i = 0; i < count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        team.has[i] = gm_estimate_takes_shards(view, device) &&
-                      (device->trusted ||
-                       shard_s(view, device) + uploads * result_upload_s(view, device) < late_s);
+        team.has[i] =
+            gm_estimate_can_run_shards(view, device) &&
+            (device->trusted ||
+             shard_duration_s(view, device) + uploads * result_upload_s(view, device) < late_s);
         team.providers += team.has[i] && !device->trusted;
     }
     for (size_t i = 0; i < count; i++) {
         if (team.has[i] && !view->market->devices[i].trusted)
-            slow_trusted_drop(view, &view->market->devices[i], &team);
+            trusted_stragglers_remove(view, &view->market->devices[i], &team);
     }
     return team;
 }
@@ -123,7 +125,8 @@ static double step_simulate(const struct view *view, const struct team *team, do
         const struct gm_estimate_device *device = &devices[next];
         const double weights_s =
             sent_s[next] == 0 ? upload_s(view, device, job->weights_bytes) / DOWN_TIMES : 0;
-        free_s[next] = fmax(free_s[next] + weights_s + shard_s(view, device), sent_s[next]);
+        free_s[next] =
+            fmax(free_s[next] + weights_s + shard_duration_s(view, device), sent_s[next]);
         sent_s[next] = free_s[next] + result_upload_s(view, device);
         shards[next] += weight * part;
         end_s = fmax(end_s, sent_s[next] + audit_check_s(view, device));
@@ -153,7 +156,8 @@ static double steps_simulate(const struct view *view, const struct team *team, d
    download a large base model. */
 static double job_simulate(const struct view *view, double shards[static GM_SUPPLY_ROWS])
 {
-    const struct team all = team_make(view, true), trusted = team_make(view, false);
+    const struct team all = shard_devices_choose(view, true),
+                      trusted = shard_devices_choose(view, false);
     double fetched_s = 0, unused[GM_SUPPLY_ROWS] = {0};
     for (size_t i = 0; i < view->market->device_count; i++)
         fetched_s =
@@ -175,8 +179,8 @@ struct checks {
 
 /* Adds the expected replays and second runs of one worker's `tasks`. Their rate falls as its trust
    grows, so the tasks are simulated in strides that grow with the trust. */
-static void checks_add(const struct view *view, double trust, double tasks, bool has_peer,
-                       struct checks *checks)
+static void expected_checks_add(const struct view *view, double trust, double tasks, bool has_peer,
+                                struct checks *checks)
 {
     const struct gm_estimate_market *market = view->market;
     const struct gm_recipe *recipe = &view->job->recipe;
@@ -213,8 +217,8 @@ static struct checks checks_count(const struct view *view, const double shards[]
             has_peer = has_peer || (!same && !devices[j].trusted && shards[j] > 0);
         }
         if (first && !devices[i].trusted)
-            checks_add(view, (double)devices[i].verified_flops / view->job->gradient_flops, own,
-                       has_peer, &checks);
+            expected_checks_add(view, (double)devices[i].verified_flops / view->job->gradient_flops,
+                                own, has_peer, &checks);
     }
     return checks;
 }
@@ -222,7 +226,7 @@ static struct checks checks_count(const struct view *view, const double shards[]
 struct plan gm_estimate_shards_plan(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
-    const struct gm_estimate_device *trusted = trusted_find(view);
+    const struct gm_estimate_device *trusted = fastest_trusted_device_find(view);
     const double own = job->gradient_flops,
                  replay = (double)job->sizes.trusted_flops[GM_TASK_GRADIENT];
     const double steps = steps_remaining(job), tasks = steps * job->recipe.shard_count;
@@ -231,8 +235,8 @@ struct plan gm_estimate_shards_plan(const struct view *view)
     struct plan plan = {0};
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        plan.device_count += gm_estimate_takes_shards(view, device);
-        trusted_devices += device->trusted && gm_estimate_takes_shards(view, device);
+        plan.device_count += gm_estimate_can_run_shards(view, device);
+        trusted_devices += device->trusted && gm_estimate_can_run_shards(view, device);
         by_trusted += device->trusted ? shards[i] : 0;
     }
     const struct checks checks = gm_profile_is_exact(job->recipe.profile)

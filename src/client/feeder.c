@@ -9,8 +9,9 @@
 #include "train/compose/compose_prompts.h"
 #include "trust/blake3/blake3.h"
 
-static enum gm_status feeds_ask(const struct gm_feeder *feeder, const struct gm_message *request,
-                                struct gm_msg_feeds *out, struct gm_error *err)
+static enum gm_status feed_request_send(const struct gm_feeder *feeder,
+                                        const struct gm_message *request, struct gm_msg_feeds *out,
+                                        struct gm_error *err)
 {
     struct gm_reply reply;
     GM_TRY(gm_market_ask(feeder->market, request, GM_MESSAGE_FEEDS, &reply, err));
@@ -19,15 +20,15 @@ static enum gm_status feeds_ask(const struct gm_feeder *feeder, const struct gm_
     return GM_OK;
 }
 
-enum gm_status gm_feeder_ask(const struct gm_feeder *feeder, uint64_t step,
-                             struct gm_msg_feeds *out, struct gm_error *err)
+enum gm_status gm_feeder_status_get(const struct gm_feeder *feeder, uint64_t step,
+                                    struct gm_msg_feeds *out, struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_FEEDS_ASK, .feeds_ask.step = step};
     memcpy(request.feeds_ask.job, feeder->job, GM_ID_BYTES);
-    return feeds_ask(feeder, &request, out, err);
+    return feed_request_send(feeder, &request, out, err);
 }
 
-struct gm_rollout_batch gm_feeder_batch(const struct gm_composed *composed, uint32_t step)
+struct gm_rollout_batch gm_feeder_batch_for_step(const struct gm_composed *composed, uint32_t step)
 {
     const struct gm_rollout_schedule schedule = gm_composed_schedule(composed);
     return gm_rollout_batch_at(&schedule, step);
@@ -35,7 +36,7 @@ struct gm_rollout_batch gm_feeder_batch(const struct gm_composed *composed, uint
 
 static uint32_t answer_count(const struct gm_composed *composed, uint32_t step)
 {
-    return gm_composed_answer_count(composed, gm_feeder_batch(composed, step));
+    return gm_composed_answer_count(composed, gm_feeder_batch_for_step(composed, step));
 }
 
 static uint32_t rollout_count(const struct gm_composed *composed, uint32_t step)
@@ -50,7 +51,7 @@ static void answers_read(const struct gm_composed *composed, const struct gm_rec
                          uint32_t step, struct gm_fed_answers *out)
 {
     const uint32_t task_rows = gm_feed_task_rows(&composed->recipe);
-    const struct gm_rollout_batch batch = gm_feeder_batch(composed, step);
+    const struct gm_rollout_batch batch = gm_feeder_batch_for_step(composed, step);
     const uint64_t output_bytes = gm_feed_output_bytes(recipe);
     for (uint32_t i = 0; i < out->rollouts.count; i++) {
         struct gm_rollout *rollout = &out->rollouts.list[i];
@@ -62,8 +63,8 @@ static void answers_read(const struct gm_composed *composed, const struct gm_rec
                              (size_t)(i % task_rows) * recipe->tokens_per_sample * sizeof(uint32_t);
         rollout->prompt = request.tokens;
         rollout->prompt_count = request.count;
-        rollout->answer = gm_prompt_row_answer(&request, number, composed->model->vocab,
-                                               (const uint32_t *)(const void *)row);
+        rollout->answer = gm_prompt_row_answer_extract(&request, number, composed->model->vocab,
+                                                       (const uint32_t *)(const void *)row);
         out->losses[i] = (const float *)(const void *)(row + output_bytes);
     }
 }
@@ -77,7 +78,8 @@ enum gm_status gm_feeder_answers_get(const struct gm_feeder *feeder, uint32_t st
     const struct gm_recipe recipe = gm_feed_recipe(&composed->recipe, &feed);
     const uint32_t count = answer_count(composed, step);
     *out = (struct gm_fed_answers){
-        .rollouts = {count, gm_composed_group_size(composed, gm_feeder_batch(composed, step)),
+        .rollouts = {count,
+                     gm_composed_group_size(composed, gm_feeder_batch_for_step(composed, step)),
                      gm_mem_new(count, sizeof *out->rollouts.list)},
         .losses = (const float **)gm_mem_new(count, sizeof *out->losses)};
     memcpy(out->name.bytes, name, GM_HASH_SIZE);
@@ -124,7 +126,7 @@ static enum gm_status prompts_write(const struct gm_composed *composed, uint32_t
                                     struct upload *upload, struct gm_error *err)
 {
     const struct gm_recipe *recipe = &composed->recipe;
-    const struct gm_rollout_batch batch = gm_feeder_batch(composed, step);
+    const struct gm_rollout_batch batch = gm_feeder_batch_for_step(composed, step);
     const size_t words = gm_prompt_row_words(recipe->tokens_per_sample);
     const uint64_t size_bytes = gm_feed_prompts_bytes(recipe, &upload->feed);
     uint32_t *rows = (uint32_t *)(void *)gm_buf_extend(&upload->bytes[PROMPTS], size_bytes);
@@ -154,10 +156,10 @@ static enum gm_status feed_send(const struct gm_feeder *feeder, uint32_t step,
     struct gm_msg_feeds feeds;
     size_t count = 0;
     if (rewarded != NULL) {
-        upload->feed.update_count = gm_feeder_batch(feeder->composed, step - 1).updates;
+        upload->feed.update_count = gm_feeder_batch_for_step(feeder->composed, step - 1).updates;
         memcpy(request.feed.after, rewarded->name.bytes, GM_ROOT_BYTES);
     }
-    if (rewarded != NULL && gm_feeder_batch(feeder->composed, step - 1).validation == 0) {
+    if (rewarded != NULL && gm_feeder_batch_for_step(feeder->composed, step - 1).validation == 0) {
         GM_TRY(gm_composed_rows_make(feeder->composed, &rewarded->rollouts, &upload->feed,
                                      &upload->bytes[ROWS], err));
         upload->feed.rows = gm_blake3(upload->bytes[ROWS].data, upload->bytes[ROWS].size_bytes);
@@ -172,7 +174,7 @@ static enum gm_status feed_send(const struct gm_feeder *feeder, uint32_t step,
                            &(struct gm_blob_source){upload, upload_read}, err));
     memcpy(request.feed.job, feeder->job, GM_ID_BYTES);
     gm_feed_store(&upload->feed, request.feed.feed);
-    return feeds_ask(feeder, &request, &feeds, err);
+    return feed_request_send(feeder, &request, &feeds, err);
 }
 
 enum gm_status gm_feeder_append(const struct gm_feeder *feeder, uint32_t step,
@@ -199,5 +201,5 @@ enum gm_status gm_feeder_halt(const struct gm_feeder *feeder, uint32_t step,
                    : GM_OK;
     memcpy(request.feed_halt.job, feeder->job, GM_ID_BYTES);
     memcpy(request.feed_halt.after, answers->bytes, GM_ROOT_BYTES);
-    return feeds_ask(feeder, &request, &feeds, err);
+    return feed_request_send(feeder, &request, &feeds, err);
 }

@@ -15,12 +15,12 @@ struct gm_feeder {
 
 /* Asks which feeds the broker has, and for the answers that were generated for `step`. UINT64_MAX
    stands for the last step that was fed. */
-enum gm_status gm_feeder_ask(const struct gm_feeder *feeder, uint64_t step,
-                             struct gm_msg_feeds *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_feeder_status_get(const struct gm_feeder *feeder, uint64_t step,
+                                    struct gm_msg_feeds *out, struct gm_error *err) GM_MUST_USE;
 
 /* Returns the batch of prompts for which answers are sampled in `step`, as the broker counts
    steps. */
-struct gm_rollout_batch gm_feeder_batch(const struct gm_composed *composed, uint32_t step);
+struct gm_rollout_batch gm_feeder_batch_for_step(const struct gm_composed *composed, uint32_t step);
 
 /* The answers that the model generated in one step. */
 struct gm_fed_answers {

@@ -15,8 +15,9 @@ static bool job_matches_filter(const struct gm_jobs_filter *filter, const struct
             gm_job_matches(gm_message_text(filter->match), job->job, job->name));
 }
 
-static enum gm_status partition_visit(struct gm_market *market, const struct gm_jobs_filter *filter,
-                                      gm_jobs_visit_fn *visit, void *ctx, struct gm_error *err)
+static enum gm_status partition_jobs_visit(struct gm_market *market,
+                                           const struct gm_jobs_filter *filter,
+                                           gm_jobs_visit_fn *visit, void *ctx, struct gm_error *err)
 {
     const struct gm_message request = {
         .type = GM_MESSAGE_JOB_LIST,
@@ -47,7 +48,7 @@ enum gm_status gm_market_jobs(struct gm_market *market, const struct gm_jobs_fil
 {
     struct gm_market_tour tour = {0};
     while (gm_market_tour_next(market, &tour))
-        GM_TRY(partition_visit(market, filter, visit, ctx, err));
+        GM_TRY(partition_jobs_visit(market, filter, visit, ctx, err));
     return gm_market_tour_end(&tour, err);
 }
 

@@ -104,7 +104,7 @@ static enum gm_status job_done_error(struct gm_error *err)
     return gm_error_set(err, GM_STALE, "the job is done: fetch its weights, without --state");
 }
 
-static bool is_gone(enum gm_status status)
+static bool is_not_found_or_refused(enum gm_status status)
 {
     return status == GM_NOT_FOUND || status == GM_REFUSED;
 }
@@ -135,14 +135,14 @@ static enum gm_status newest_state_download(struct taking *taking,
     if (job.disputed_steps > 0)
         return gm_job_view_clean(&job, taking->err);
     enum gm_status status = state_download(taking, id, UINT64_MAX, out);
-    if (!is_gone(status) || gm_hash_equal(&out->recipe, &none))
+    if (!is_not_found_or_refused(status) || gm_hash_equal(&out->recipe, &none))
         return status;
     GM_TRY(gm_job_view_get(taking->market, id, &job, taking->err));
     GM_TRY(recipe_read(taking->store, &out->recipe, &recipe, taking->err));
     const uint64_t steps[] = {job.step - (job.step > 0),
                               job.step - job.step % recipe.checkpoint_every};
     gm_recipe_fini(&recipe);
-    for (size_t i = 0; i < sizeof steps / sizeof *steps && is_gone(status); i++)
+    for (size_t i = 0; i < sizeof steps / sizeof *steps && is_not_found_or_refused(status); i++)
         status = state_download(taking, id, steps[i], out);
     return status;
 }
@@ -160,7 +160,7 @@ static enum gm_status best_state_download(struct taking *taking,
     const enum gm_status status = state_download(taking, id, step, out);
     if (status != GM_OK)
         *out = (struct gm_state_view){.step = 0};
-    return is_gone(status) ? GM_OK : status;
+    return is_not_found_or_refused(status) ? GM_OK : status;
 }
 
 /* Earlier states whose evaluations have not ended, newest first. */
@@ -185,13 +185,13 @@ static enum gm_status pending_states_download(struct taking *taking,
         status = state_download(taking, id, step, &out->states[out->count]);
         out->count += status == GM_OK;
         /* A state is dropped once its evaluation has ended, so a missing one is no error. */
-        status = is_gone(status) ? GM_OK : status;
+        status = is_not_found_or_refused(status) ? GM_OK : status;
     }
     gm_buf_fini(&losses);
     return status;
 }
 
-static struct gm_bytes roots_of(const struct gm_state_view *state)
+static struct gm_bytes state_roots_view(const struct gm_state_view *state)
 {
     return (struct gm_bytes){(const uint8_t *)state->roots,
                              state->root_count * sizeof *state->roots};
@@ -205,7 +205,7 @@ static void pending_states_list(const struct pending *pending, struct gm_move *m
         const uint32_t step = (uint32_t)pending->states[i].step;
         if (gm_best_loss_bits(move->losses, step) == GM_LOSS_UNKNOWN)
             move->pending[move->pending_count++] =
-                (struct gm_move_pending){step, roots_of(&pending->states[i])};
+                (struct gm_move_pending){step, state_roots_view(&pending->states[i])};
     }
 }
 
@@ -235,10 +235,10 @@ static enum gm_status state_file_write(struct taking *taking, const uint8_t id[s
     struct gm_move move = {
         .recipe = state->recipe,
         .step = (uint32_t)state->step,
-        .state = roots_of(state),
+        .state = state_roots_view(state),
         .losses = gm_buf_view(&losses),
         .best_step = (uint32_t)best.step,
-        .best = roots_of(&best),
+        .best = state_roots_view(&best),
     };
     pending_states_list(&pending, &move);
     if (status == GM_OK && (status = gm_move_encode(&move, &bytes)) != GM_OK)
@@ -328,7 +328,7 @@ enum gm_status gm_market_take(struct gm_market *market, const uint8_t id[static 
 
 /* ---- submitting a job from a folder ---- */
 
-static void name_add(void *ctx, const struct gm_hash *name)
+static void blob_name_append(void *ctx, const struct gm_hash *name)
 {
     gm_buf_append(ctx, name, sizeof *name);
 }
@@ -367,8 +367,8 @@ struct programs {
     struct gm_buf bytes;
 };
 
-static enum gm_status program_bytes(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
-                                    struct gm_error *err)
+static enum gm_status program_blob_read(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
+                                        struct gm_error *err)
 {
     struct programs *programs = ctx;
     gm_buf_fini(&programs->bytes);
@@ -390,16 +390,16 @@ static enum gm_status saved_job_use(struct gm_composed *composed, const struct g
 {
     struct gm_buf names;
     struct programs programs = {.store = composed->store};
-    const struct gm_blob_lookup lookup = {&programs, program_bytes};
+    const struct gm_blob_lookup lookup = {&programs, program_blob_read};
     gm_buf_init(&programs.bytes, 0);
     gm_buf_init(&names, SIZE_MAX);
-    name_add(&names, &composed->recipe_name);
-    name_add(&names, &move->recipe);
+    blob_name_append(&names, &composed->recipe_name);
+    blob_name_append(&names, &move->recipe);
     gm_buf_append(&names, move->state.data, move->state.size_bytes);
     gm_buf_append(&names, move->best.data, move->best.size_bytes);
     for (uint32_t i = 0; i < move->pending_count; i++)
         gm_buf_append(&names, move->pending[i].state.data, move->pending[i].state.size_bytes);
-    gm_recipe_blobs(&composed->recipe, name_add, &names);
+    gm_recipe_blobs(&composed->recipe, blob_name_append, &names);
     enum gm_status status = blob_list_finish(composed, &names, err);
     if (status == GM_OK)
         status = gm_recipe_programs_load(&composed->recipe, &lookup, &composed->programs, err);
@@ -465,16 +465,16 @@ struct quoting {
     struct gm_market_quote *out;
 };
 
-static enum gm_status state_quote(void *ctx, const struct gm_composed *composed,
-                                  uint32_t first_step, struct gm_error *err)
+static enum gm_status saved_job_quote(void *ctx, const struct gm_composed *composed,
+                                      uint32_t first_step, struct gm_error *err)
 {
     const struct quoting *q = ctx;
     return gm_market_quote_composed(q->market, composed, first_step, q->budget, q->out, err);
 }
 
-enum gm_status gm_market_quote_state(struct gm_market *market, const char *dir,
-                                     const struct gm_market_budget *budget,
-                                     struct gm_market_quote *out, struct gm_error *err)
+enum gm_status gm_market_quote_saved_job(struct gm_market *market, const char *dir,
+                                         const struct gm_market_budget *budget,
+                                         struct gm_market_quote *out, struct gm_error *err)
 {
-    return gm_market_give(dir, state_quote, &(struct quoting){market, budget, out}, err);
+    return gm_market_give(dir, saved_job_quote, &(struct quoting){market, budget, out}, err);
 }

@@ -46,8 +46,8 @@ static enum gm_status session_open(struct gm_market *market, struct gm_error *er
 }
 
 /* Sets *found if the client's current partition has seen the request id. */
-static enum gm_status id_find(struct gm_market *market, struct gm_request_id id, bool *found,
-                              struct gm_error *err)
+static enum gm_status request_id_find(struct gm_market *market, struct gm_request_id id,
+                                      bool *found, struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_REQUEST_ASK};
     struct gm_reply reply;
@@ -67,9 +67,9 @@ static enum gm_status duplicate_credit_find(struct gm_market *market, struct gm_
     const struct gm_msg_credit *credit = order->credit;
     if (credit == NULL || credit->note.size_bytes == 0)
         return GM_OK;
-    return id_find(market,
-                   gm_request_id_of_note(credit->key, credit->nano, credit->out != 0, credit->note),
-                   &order->note_repeated, err);
+    return request_id_find(
+        market, gm_request_id_of_note(credit->key, credit->nano, credit->out != 0, credit->note),
+        &order->note_repeated, err);
 }
 
 /* Looks up the user's request id at every partition, and leaves the client pinned to the one that
@@ -79,7 +79,7 @@ static enum gm_status request_id_locate(struct gm_market *market, struct gm_orde
 {
     for (uint32_t partition = count == 0 ? 0 : 1; partition <= count; partition++) {
         gm_client_pin(market->client, partition);
-        const enum gm_status status = id_find(market, order->id, &order->repeated, err);
+        const enum gm_status status = request_id_find(market, order->id, &order->repeated, err);
         if (status == GM_UNSUPPORTED)
             return gm_error_set(err, status,
                                 "the broker is too old for --id, and could book the same id twice; "
@@ -95,8 +95,8 @@ static enum gm_status request_id_locate(struct gm_market *market, struct gm_orde
 
 /* Reserves the id at its home partition. Two concurrent commands may both have found it unused, and
    if they go to different partitions, only the first gets the reservation. */
-static enum gm_status id_claim(struct gm_market *market, const struct gm_order *order,
-                               uint32_t partition, uint32_t count, struct gm_error *err)
+static enum gm_status request_id_reserve(struct gm_market *market, const struct gm_order *order,
+                                         uint32_t partition, uint32_t count, struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_REQUEST_ASK, .request_ask.claim = partition};
     struct gm_reply reply;
@@ -104,7 +104,7 @@ static enum gm_status id_claim(struct gm_market *market, const struct gm_order *
     memcpy(request.request_ask.request, order->id.bytes, GM_ID_BYTES);
     gm_client_pin(market->client, id_home_partition(&order->id, count));
     /* The reply also tells the client this partition's features. */
-    GM_TRY(id_find(market, order->id, &found, err));
+    GM_TRY(request_id_find(market, order->id, &found, err));
     if ((gm_client_features(market->client) & GM_FEATURE_CLAIM) == 0)
         return GM_OK;
     const enum gm_status status =
@@ -156,7 +156,7 @@ enum gm_status gm_order_begin(struct gm_market *market, struct gm_order *order,
         GM_TRY(job_partition_find(market, order->job, &partition, err));
     order->durable = (gm_client_features(market->client) & GM_FEATURE_REQUESTS) != 0;
     if (order->name != NULL && !order->repeated && count > 1)
-        GM_TRY(id_claim(market, order, partition, count, err));
+        GM_TRY(request_id_reserve(market, order, partition, count, err));
     if (!order->repeated)
         gm_client_pin(market->client, partition);
     if (order->name != NULL)

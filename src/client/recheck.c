@@ -4,9 +4,10 @@
 
 #include "client/order.h"
 
-enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                 const struct gm_recheck_order *choice, bool *needed,
-                                 struct gm_error *err)
+enum gm_status gm_market_job_recheck_request(struct gm_market *market,
+                                             const uint8_t id[static GM_ID_BYTES],
+                                             const struct gm_recheck_order *choice, bool *needed,
+                                             struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_BUDGET};
     struct gm_order order = {.name = choice->name, .job = id};

@@ -12,9 +12,10 @@ struct gm_recheck_order {
 };
 /* Sends the buyer's choice to the broker. If no step of the job is doubtful, nothing is requested
    and *needed is false. */
-enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                 const struct gm_recheck_order *choice, bool *needed,
-                                 struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_job_recheck_request(struct gm_market *market,
+                                             const uint8_t id[static GM_ID_BYTES],
+                                             const struct gm_recheck_order *choice, bool *needed,
+                                             struct gm_error *err) GM_MUST_USE;
 
 /* Returns GM_UNTRUSTED, with the broker's reason, if the job's weights are doubtful or disputed. */
 enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error *err) GM_MUST_USE;

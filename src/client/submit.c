@@ -89,8 +89,8 @@ const char *gm_market_quote_replicate_note(const struct gm_market_quote *quoted)
            "as they would now. It can double when more providers connect.";
 }
 
-static void cost_tell(const struct gm_market *market, const struct gm_recipe *recipe,
-                      const struct gm_market_quote *quoted)
+static void quoted_cost_report(const struct gm_market *market, const struct gm_recipe *recipe,
+                               const struct gm_market_quote *quoted)
 {
     char text[GM_WIRE_TEXT_MAX];
     const char *currency = market->currency;
@@ -313,8 +313,9 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
 }
 
 /* Fails if the broker is too old for the job. This runs before the upload, which can take hours. */
-static enum gm_status broker_check(struct gm_market *market, const struct gm_composed *composed,
-                                   struct gm_error *err)
+static enum gm_status broker_features_check(struct gm_market *market,
+                                            const struct gm_composed *composed,
+                                            struct gm_error *err)
 {
     const char *lacks = gm_market_broker_lacks(composed, gm_client_features(market->client));
     if (lacks == NULL)
@@ -434,17 +435,18 @@ static enum gm_status submit_dry_run(struct gm_market *market, const struct gm_c
 
 /* Uploads the blobs and submits the recipe. After a failover, the new broker may lack the base
    model that the old one fetched from the Hub; then it is uploaded after all. */
-static enum gm_status job_deliver(struct gm_market *market, const struct gm_composed *composed,
-                                  const struct gm_market_budget *budget,
-                                  const struct gm_order *order, struct gm_market_sent *sent,
-                                  struct gm_error *err)
+static enum gm_status job_upload(struct gm_market *market, const struct gm_composed *composed,
+                                 const struct gm_market_budget *budget,
+                                 const struct gm_order *order, struct gm_market_sent *sent,
+                                 struct gm_error *err)
 {
     struct gm_market_base base;
     if (!order->repeated)
         GM_TRY(submit_dry_run(market, composed, budget, err));
-    GM_TRY(gm_market_base_offer(market, composed, budget->workers.size_bytes != 0, &base, err));
+    GM_TRY(gm_market_base_hub_fetch_request(market, composed, budget->workers.size_bytes != 0,
+                                            &base, err));
     GM_TRY(blobs_send(market, composed, &base, err));
-    gm_market_base_disclose(market, composed, &base);
+    gm_market_base_expose_if_public(market, composed, &base);
     const enum gm_status status = recipe_submit(market, composed, budget, order, &base, sent, err);
     if (status != GM_NOT_FOUND || !base.derived)
         return status;
@@ -462,7 +464,7 @@ static enum gm_status job_deliver_retrying(struct gm_market *market,
                                            struct gm_market_sent *sent, struct gm_error *err)
 {
     for (uint32_t retries = 0, partition_count;;) {
-        const enum gm_status status = job_deliver(market, composed, budget, order, sent, err);
+        const enum gm_status status = job_upload(market, composed, budget, order, sent, err);
         const uint32_t partition = gm_client_partition(market->client, &partition_count);
         if (!gm_market_place_await(market, status, &retries, err))
             return status;
@@ -482,14 +484,14 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     if ((quoted.terms.price == 0 ||
          gm_market_quote_make(market, composed, first_step, budget, &quoted, NULL) == GM_OK) &&
         market->tell != NULL)
-        cost_tell(market, &composed->recipe, &quoted);
+        quoted_cost_report(market, &composed->recipe, &quoted);
     GM_TRY(gm_market_unauditable_share_tell(market, composed, err));
     if (budget->payees.size_bytes > 0 && gm_profile_is_exact(composed->recipe.profile) &&
         market->tell != NULL)
         market->tell(market->tell_ctx,
                      GM_WARNING "--pay has no effect on a job that can be verified");
     GM_TRY(gm_order_begin(market, &order, err));
-    GM_TRY(broker_check(market, composed, err));
+    GM_TRY(broker_features_check(market, composed, err));
     if (budget->priority != 0 && (gm_client_features(market->client) & GM_FEATURE_MEMBERS) == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "--priority: this broker is too old for it");
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
@@ -503,7 +505,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
                        : job_deliver_retrying(market, composed, budget, &order, sent, err);
     GM_TRY(refusal_explain(market, &quoted, budget->nano, sent, status, err));
     if (order.repeated && job_lacks_blobs(market, sent->id))
-        GM_TRY(job_deliver(market, composed, budget, &order, sent, err));
+        GM_TRY(job_upload(market, composed, budget, &order, sent, err));
     budget_wait_explain(market, &quoted, sent);
     return GM_OK;
 }
@@ -514,7 +516,7 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
                                         struct gm_market_quote *out, struct gm_error *err)
 {
     GM_TRY(terms_get_and_route(market, budget, out, err));
-    GM_TRY(broker_check(market, composed, err));
+    GM_TRY(broker_features_check(market, composed, err));
     GM_TRY(second_key_check(market, &composed->recipe, budget, err));
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
     (void)gm_offer_tensor_cores_check(market, &composed->recipe, has_adapter(composed));

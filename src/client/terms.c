@@ -8,7 +8,7 @@
 #include "message/assurance.h"
 #include "train/compose/compose_prompts.h"
 
-static void currency_keep(struct gm_market *market, struct gm_bytes name)
+static void currency_name_set(struct gm_market *market, struct gm_bytes name)
 {
     if (name.size_bytes == 0)
         name = gm_message_text("credits");
@@ -34,8 +34,8 @@ static void credits_help_write(const struct gm_market *market, struct gm_bytes s
     gm_plain_text(out);
 }
 
-static bool token_open(const struct gm_market *market, struct gm_bytes token,
-                       struct gm_terms_token *out)
+static bool terms_token_verify(const struct gm_market *market, struct gm_bytes token,
+                               struct gm_terms_token *out)
 {
     return token.size_bytes > 0 && gm_terms_token_open(out, token, NULL) == GM_OK &&
            gm_key_public_equal(&out->broker, &market->broker);
@@ -58,12 +58,12 @@ enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_te
     out->price = said->price;
     out->fee_ppm = said->fee_ppm;
     out->partition = (uint32_t)said->partition;
-    out->has_held = token_open(market, said->token, &out->held);
-    out->has_next = token_open(market, said->next, &out->next) &&
+    out->has_held = terms_token_verify(market, said->token, &out->held);
+    out->has_next = terms_token_verify(market, said->next, &out->next) &&
                     /* Announcing the current terms again withdraws a planned change. */
                     !(out->has_held && gm_terms_equal(&out->next.terms, &out->held.terms));
     credits_help_write(market, said->help, out->help);
-    currency_keep(market, said->currency);
+    currency_name_set(market, said->currency);
     gm_reply_fini(&reply);
     return GM_OK;
 }
@@ -72,7 +72,7 @@ const char *gm_market_currency(struct gm_market *market)
 {
     struct gm_market_terms terms;
     if (market->currency[0] == '\0' && gm_market_terms_get(market, &terms, NULL) != GM_OK)
-        currency_keep(market, (struct gm_bytes){NULL, 0});
+        currency_name_set(market, (struct gm_bytes){NULL, 0});
     return market->currency;
 }
 
@@ -207,8 +207,8 @@ enum gm_status gm_market_unauditable_share_tell(const struct gm_market *market,
     return GM_OK;
 }
 
-static void unreached_note(const struct gm_recipe *recipe, uint64_t features,
-                           struct gm_estimate_job *job, struct gm_market_quote *out)
+static void quote_unaudited_share_set(const struct gm_recipe *recipe, uint64_t features,
+                                      struct gm_estimate_job *job, struct gm_market_quote *out)
 {
     out->lacks_replays = job->owed_ppm > 0 && (features & GM_FEATURE_BOUNDED) == 0;
     if (out->lacks_replays) {
@@ -241,7 +241,7 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
     GM_TRY(supply_get(market, &job, budget->workers, &supply, out, err));
     supply.features = gm_client_features(market->client);
     if (out->checkable && samples != 0)
-        unreached_note(&composed->recipe, supply.features, &job, out);
+        quote_unaudited_share_set(&composed->recipe, supply.features, &job, out);
     out->advice = advice_make(composed, job, &supply);
     out->quote = gm_estimate_make(&job, &supply, budget->nano);
     job.recipe.replicate_ppm = job.recipe.replicate_ppm == GM_PPM ? 0 : GM_PPM;

@@ -81,8 +81,9 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
                                         const struct gm_market_budget *budget,
                                         struct gm_market_quote *out,
                                         struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_market_quote_state(struct gm_market *market, const char *dir,
-                                     const struct gm_market_budget *budget,
-                                     struct gm_market_quote *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_quote_saved_job(struct gm_market *market, const char *dir,
+                                         const struct gm_market_budget *budget,
+                                         struct gm_market_quote *out,
+                                         struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -183,8 +183,8 @@ static enum gm_status tensors_fetch(struct download *download, struct gm_error *
     return status;
 }
 
-static enum gm_status part_complete(struct download *download, const char *path,
-                                    struct gm_error *err)
+static enum gm_status partial_download_finish(struct download *download, const char *path,
+                                              struct gm_error *err)
 {
     const struct gm_market *market = download->market;
     tensors_check(download);
@@ -226,7 +226,7 @@ static enum gm_status file_fetch(struct download *download, const char *path, st
     GM_TRY(header_make(download, err));
     const bool complete = is_complete(download, path);
     GM_TRY(part_lock(download, err));
-    const enum gm_status status = complete ? GM_OK : part_complete(download, path, err);
+    const enum gm_status status = complete ? GM_OK : partial_download_finish(download, path, err);
     const bool resumable =
         status == GM_CANCELLED || status == GM_NO_SPACE || gm_retry_is_passing(status);
     if (complete || (status != GM_OK && (!resumable || download->next == 0)))

@@ -28,7 +28,7 @@ static uint32_t scale_draw(struct gm_draw *draw)
 
 /* Fills a block with values that test rounding: multiples of half the scale, which are either exact
    4-bit values or ties, and their neighbouring floats. The first element sets the block's scale. */
-static void block_of_ties(struct gm_draw *draw, float *x, uint64_t count)
+static void rounding_ties_fill(struct gm_draw *draw, float *x, uint64_t count)
 {
     const float scale = gm_attr_to_f32((scale_draw(draw) & 0x7fff) % 0x7e00 << 16);
     for (uint64_t i = 0; i < count; i++) {
@@ -49,7 +49,7 @@ void gm_case_make_pack_int4(struct gm_case *c)
     const uint64_t count = gm_tensor_count(&c->inputs[0].desc);
     for (uint64_t i = 0; x != NULL && i < count; i += BLOCK) {
         if (gm_draw_u32(&c->draw) % 2 == 0)
-            block_of_ties(&c->draw, x + i, count - i < BLOCK ? count - i : BLOCK);
+            rounding_ties_fill(&c->draw, x + i, count - i < BLOCK ? count - i : BLOCK);
     }
 }
 

@@ -80,7 +80,7 @@ void gm_case_make_matmul_q8(struct gm_case *c)
 
 /* ---- experts ---- */
 
-static uint64_t choices_draw(struct gm_case *c)
+static uint64_t experts_per_token_draw(struct gm_case *c)
 {
     return gm_draw_range(&c->draw, 1, c->flavour == GM_CASE_PLAIN ? 3 : 8);
 }
@@ -89,7 +89,7 @@ static uint64_t choices_draw(struct gm_case *c)
    other cases have many ties. */
 void gm_case_make_route(struct gm_case *c)
 {
-    const uint64_t k = choices_draw(c), experts = k - 1 + gm_case_dim(c, 9, 65);
+    const uint64_t k = experts_per_token_draw(c), experts = k - 1 + gm_case_dim(c, 9, 65);
     const bool plain = c->flavour == GM_CASE_PLAIN;
     gm_case_input(c, plain ? GM_FILL_DISTINCT : GM_FILL_NORMAL, 0,
                   DIMS(gm_case_dim(c, 9, 70), experts));
@@ -108,10 +108,10 @@ void gm_case_make_route_grad(struct gm_case *c)
 
 /* Draws an expert matmul in which an expert may get no rows, or several tiles of them. One case in
    four is deep enough to span two 1,024-term partial sums. */
-static void make_experts(struct gm_case *c, uint64_t block)
+static void make_expert_matmul(struct gm_case *c, uint64_t block)
 {
     const bool deep = c->flavour != GM_CASE_PLAIN && c->seed % 4 == 1;
-    const uint64_t k = choices_draw(c), experts = gm_draw_range(&c->draw, 1, 7);
+    const uint64_t k = experts_per_token_draw(c), experts = gm_draw_range(&c->draw, 1, 7);
     const uint64_t rows = gm_case_dim(c, 7, deep ? 9 : 65), trans = gm_draw_u32(&c->draw) % 2;
     uint64_t sides[2];
     sides[1 - trans] = gm_case_dim(c, 20, deep ? 33 : 129);
@@ -127,26 +127,27 @@ static void make_experts(struct gm_case *c, uint64_t block)
 
 void gm_case_make_experts(struct gm_case *c)
 {
-    make_experts(c, 1);
+    make_expert_matmul(c, 1);
 }
 
 void gm_case_make_experts_halves(struct gm_case *c)
 {
-    make_experts(c, 1);
+    make_expert_matmul(c, 1);
     gm_case_halve(c, 1, gm_draw_u32(&c->draw) % 3 == 0 ? GM_DTYPE_F16 : GM_DTYPE_BF16);
 }
 
 void gm_case_make_experts_quantized(struct gm_case *c)
 {
     const enum gm_dtype dtype = gm_draw_u32(&c->draw) % 3 == 0 ? GM_DTYPE_Q8 : GM_DTYPE_NF4;
-    make_experts(c, gm_quant_block(dtype));
+    make_expert_matmul(c, gm_quant_block(dtype));
     gm_case_quantize(c, 1, dtype);
 }
 
 /* Draws a case for weighted_sum or one of its two gradients. Each takes two of x, w and dy. */
 void gm_case_make_weighted_sum(struct gm_case *c)
 {
-    const uint64_t k = choices_draw(c), rows = gm_case_dim(c, 9, 40), n = gm_case_dim(c, 40, 2100);
+    const uint64_t k = experts_per_token_draw(c), rows = gm_case_dim(c, 9, 40),
+                   n = gm_case_dim(c, 40, 2100);
     if (c->op != GM_OP_WEIGHTED_SUM_GRAD_X)
         gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(rows, k, n));
     if (c->op != GM_OP_WEIGHTED_SUM_GRAD_W)

@@ -15,8 +15,8 @@ struct gm_kernel_record *gm_kernel_verdicts_get(struct gm_kernel_verdicts *all, 
     return &all->kernels[all->count++];
 }
 
-void gm_kernel_verdicts_note(struct gm_kernel_verdicts *all, const char *setting,
-                             const struct gm_conformance_result *result)
+void gm_kernel_verdicts_result_add(struct gm_kernel_verdicts *all, const char *setting,
+                                   const struct gm_conformance_result *result)
 {
     char text[GM_CONFORMANCE_TEXT_CHARS];
     bool running[GM_KERNEL_VERDICTS_MAX] = {false};

@@ -36,8 +36,8 @@ struct gm_kernel_verdicts {
 struct gm_kernel_record *gm_kernel_verdicts_get(struct gm_kernel_verdicts *all, const char *name);
 /* Records a test case's result for each kernel that is marked `running`, and clears those marks.
    `setting` describes the device's configuration. */
-void gm_kernel_verdicts_note(struct gm_kernel_verdicts *all, const char *setting,
-                             const struct gm_conformance_result *result);
+void gm_kernel_verdicts_result_add(struct gm_kernel_verdicts *all, const char *setting,
+                                   const struct gm_conformance_result *result);
 enum gm_kernel_verdict gm_kernel_verdict_of(const struct gm_kernel_verdicts *all, uint32_t index);
 const char *gm_kernel_verdict_name(enum gm_kernel_verdict verdict);
 

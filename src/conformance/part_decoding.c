@@ -23,7 +23,7 @@ struct trial {
 
 /* Places the prompt's keys after the answer's in the cache, so that the kernel has to read two
    separate ranges of rows. */
-static void spans_fill(uint32_t *words, uint32_t tokens, uint32_t prompt)
+static void attention_spans_fill(uint32_t *words, uint32_t tokens, uint32_t prompt)
 {
     for (uint32_t t = 0; t < tokens; t++, words += GM_SPAN_WORDS) {
         words[GM_SPAN_END] = t + 1;
@@ -59,8 +59,8 @@ static enum gm_status inputs_draw(struct trial *t, uint64_t seed, struct gm_erro
     const struct gm_tensor_desc spans =
         gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){t->tokens, GM_SPAN_WORDS});
     GM_TRY(gm_host_tensor_new(&spans, &t->inputs[SPANS], err));
-    spans_fill(t->inputs[SPANS].data, (uint32_t)t->tokens,
-               (uint32_t)gm_draw_range(&draw, 1, t->tokens - 1));
+    attention_spans_fill(t->inputs[SPANS].data, (uint32_t)t->tokens,
+                         (uint32_t)gm_draw_range(&draw, 1, t->tokens - 1));
     return GM_OK;
 }
 

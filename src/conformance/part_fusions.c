@@ -32,7 +32,7 @@ static void selftest_program_check(struct gm_suite *suite, uint32_t subject, uin
 }
 
 /* Tests the device's int8 matmul method and each slower one, except f32, which is the reference. */
-static void int8_check(struct gm_suite *suite, uint32_t subject)
+static void int8_matmuls_check(struct gm_suite *suite, uint32_t subject)
 {
     struct gm_device *device = suite->subjects[subject].device;
     const enum gm_int8_way own = device->int8;
@@ -51,7 +51,7 @@ enum gm_status gm_suite_fusions(struct gm_suite *suite, struct gm_error *err)
         GM_TRY(gm_suite_go_on(suite, err));
         for (uint32_t i = 0; i < suite->subject_count; i++) {
             if (profile == GM_PROFILE_INT8)
-                int8_check(suite, i);
+                int8_matmuls_check(suite, i);
             else if (!suite->subjects[i].lost && suite->subjects[i].device->native == profile)
                 selftest_program_check(suite, i, suite->index);
         }

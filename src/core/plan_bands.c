@@ -56,7 +56,7 @@ static bool is_softmax_grad(enum gm_op op)
     return op == GM_OP_CROSS_ENTROPY_GRAD || op == GM_OP_TOKEN_LOSSES_GRAD;
 }
 
-static bool is_cut(enum cut cut)
+static bool is_split_into_bands(enum cut cut)
 {
     return cut == CUT_ROWS || cut == CUT_SUM;
 }
@@ -72,7 +72,7 @@ static bool is_sum(const struct gm_node *node)
 
 /* Returns a bit mask of the node's inputs that are sliced by rows, or 0 if the node cannot be
    split. */
-static uint32_t inputs_by_rows(const struct gm_node *node)
+static uint32_t row_sliced_input_mask(const struct gm_node *node)
 {
     switch (node->op) {
     case GM_OP_MATMUL:
@@ -97,7 +97,7 @@ static uint32_t inputs_by_rows(const struct gm_node *node)
     }
 }
 
-static bool touches_wide(const struct banding *b, const struct gm_node *node)
+static bool has_vocab_wide_value(const struct banding *b, const struct gm_node *node)
 {
     bool touches = b->wide[node->output_first];
     for (uint32_t i = 0; i < node->input_count; i++)
@@ -115,13 +115,13 @@ static bool wide_mark(struct banding *b, gm_value value)
 
 /* Spreads the `wide` mark across a node, from any input or output to the others, and returns
    whether it marked more. Matmuls, row sums, the loss and sampling stop the spread. */
-static bool width_spread(struct banding *b, const struct gm_node *node)
+static bool vocab_wide_propagate(struct banding *b, const struct gm_node *node)
 {
     bool grown = false;
     if (node->op == GM_OP_MATMUL || node->op == GM_OP_SUM_ROWS || is_softmax(node->op) ||
-        node->op == GM_OP_SAMPLE || !touches_wide(b, node))
+        node->op == GM_OP_SAMPLE || !has_vocab_wide_value(b, node))
         return false;
-    const uint32_t inputs = is_softmax_grad(node->op) ? 1 : inputs_by_rows(node);
+    const uint32_t inputs = is_softmax_grad(node->op) ? 1 : row_sliced_input_mask(node);
     for (uint32_t i = 0; i < node->input_count; i++)
         grown = ((inputs >> i & 1) != 0 && wide_mark(b, node->inputs[i])) || grown;
     return wide_mark(b, node->output_first) || grown;
@@ -129,7 +129,7 @@ static bool width_spread(struct banding *b, const struct gm_node *node)
 
 /* Marks all values that are as wide as the vocabulary. Returns false if one of them cannot be split
    into bands. */
-static bool wide_find(struct banding *b, gm_value logits)
+static bool vocab_wide_values_mark(struct banding *b, gm_value logits)
 {
     enum { PASSES_MAX = 16 };
     const struct gm_program *program = b->program;
@@ -137,7 +137,7 @@ static bool wide_find(struct banding *b, gm_value logits)
     for (uint32_t pass = 0; grown && pass < PASSES_MAX; pass++) {
         grown = false;
         for (uint32_t n = 0; n < program->node_count; n++)
-            grown = width_spread(b, &program->nodes[n]) || grown;
+            grown = vocab_wide_propagate(b, &program->nodes[n]) || grown;
     }
     for (uint32_t v = 0; v < program->value_count; v++) {
         const struct gm_tensor_desc *desc = &program->values[v];
@@ -150,7 +150,7 @@ static bool wide_find(struct banding *b, gm_value logits)
 
 /* Returns whether the value is computed row by row. The losses' token count and cross_entropy's
    loss are not, since they are sums over all bands. */
-static bool is_by_rows(const struct banding *b, gm_value value)
+static bool is_computed_per_row(const struct banding *b, gm_value value)
 {
     const uint32_t n = b->lives[value].first;
     const struct gm_node *node = &b->program->nodes[n];
@@ -166,11 +166,11 @@ static bool depends_on_bands(const struct banding *b, gm_value value)
     return value >= b->program->input_count && b->cuts[b->lives[value].first] != CUT_NONE;
 }
 
-static bool cut_choose(struct banding *b, uint32_t n)
+static bool node_split_choose(struct banding *b, uint32_t n)
 {
     const struct gm_node *node = &b->program->nodes[n];
-    const uint32_t by_rows = inputs_by_rows(node);
-    if (!touches_wide(b, node)) {
+    const uint32_t by_rows = row_sliced_input_mask(node);
+    if (!has_vocab_wide_value(b, node)) {
         for (uint32_t i = 0; i < node->input_count; i++)
             b->cuts[n] = depends_on_bands(b, node->inputs[i]) ? CUT_LATER : b->cuts[n];
         return true;
@@ -178,7 +178,7 @@ static bool cut_choose(struct banding *b, uint32_t n)
     for (uint32_t i = 0; i < node->input_count; i++) {
         const gm_value value = node->inputs[i];
         const bool sliced = (by_rows >> i & 1) != 0;
-        if ((depends_on_bands(b, value) && !(sliced && is_by_rows(b, value))) ||
+        if ((depends_on_bands(b, value) && !(sliced && is_computed_per_row(b, value))) ||
             (sliced && gm_dtype_size_bytes(b->program->values[value].dtype) != 4))
             return false;
     }
@@ -199,10 +199,10 @@ static bool bands_find(struct banding *b, gm_value logits)
     const uint64_t quarter = (b->rows / 4 / GM_TILE_SIDE + 1) * GM_TILE_SIDE;
     b->band_rows = b->rows >= 2 * BAND_ROWS ? BAND_ROWS : quarter;
     b->first = UINT32_MAX;
-    if (b->columns < GM_TILE_SIDE || !wide_find(b, logits))
+    if (b->columns < GM_TILE_SIDE || !vocab_wide_values_mark(b, logits))
         return false;
     for (uint32_t n = 0; n < program->node_count; n++) {
-        if (!cut_choose(b, n))
+        if (!node_split_choose(b, n))
             return false;
     }
     const uint64_t count = (b->rows + b->band_rows - 1) / b->band_rows;
@@ -221,7 +221,7 @@ static gm_value node_add(struct banding *b, enum gm_op op, const gm_value *input
     return gm_derived_node_add(b->to, &node, &output);
 }
 
-static uint64_t band_first(const struct banding *b)
+static uint64_t band_first_row(const struct banding *b)
 {
     return b->number * b->band_rows;
 }
@@ -235,7 +235,7 @@ static uint64_t row_elements(const struct banding *b, gm_value value)
    matrix. */
 static struct gm_tensor_desc band_desc(const struct banding *b, gm_value value, bool vector)
 {
-    const uint64_t left = b->rows - band_first(b);
+    const uint64_t left = b->rows - band_first_row(b);
     const uint64_t dims[] = {left < b->band_rows ? left : b->band_rows, row_elements(b, value)};
     return gm_tensor_desc_make(b->program->values[value].dtype, vector ? 1 : 2, dims);
 }
@@ -244,11 +244,11 @@ static gm_value band_slice(struct banding *b, gm_value value, bool vector)
 {
     if (depends_on_bands(b, value))
         return b->band[value];
-    return node_add(b, GM_OP_SLICE_ROWS, &b->map[value], 1, band_first(b) * row_elements(b, value),
-                    band_desc(b, value, vector));
+    return node_add(b, GM_OP_SLICE_ROWS, &b->map[value], 1,
+                    band_first_row(b) * row_elements(b, value), band_desc(b, value, vector));
 }
 
-static gm_value *parts_of(const struct banding *b, gm_value value)
+static gm_value *value_band_parts(const struct banding *b, gm_value value)
 {
     return &b->parts[(size_t)(value - b->program->nodes[b->first].output_first) * b->band_count];
 }
@@ -268,9 +268,9 @@ static gm_value band_tile_hashes_add(struct banding *b, gm_value value)
         return GM_VALUE_NONE;
     struct gm_plan_value *band = &b->to->values[b->band[value]];
     band->origin = b->from->values[value].origin;
-    band->origin_offset_bytes = band_first(b) * b->columns * sizeof(float);
+    band->origin_offset_bytes = band_first_row(b) * b->columns * sizeof(float);
     return node_add(b, GM_OP_CHUNK_VALUES, &b->band[value], 1,
-                    chunks_desc(b, band_first(b)).dims[0],
+                    chunks_desc(b, band_first_row(b)).dims[0],
                     chunks_desc(b, band_desc(b, value, false).dims[0]));
 }
 
@@ -280,7 +280,7 @@ static gm_value running_sum_add(struct banding *b, gm_value value)
 {
     if (b->number == 0)
         return b->band[value];
-    const gm_value terms[] = {parts_of(b, value)[b->number - 1], b->band[value]};
+    const gm_value terms[] = {value_band_parts(b, value)[b->number - 1], b->band[value]};
     const gm_value total = node_add(b, GM_OP_ADD, terms, 2, 0, b->program->values[value]);
     if (b->number + 1 == b->band_count)
         gm_derived_trace_inherit(b->to, total, b->from, value);
@@ -298,24 +298,24 @@ static void band_node_add(struct banding *b, const struct gm_node *whole)
     struct gm_tensor_desc outputs[GM_OP_OUTPUTS_MAX];
     const bool of_loss = is_softmax(node.op) || is_softmax_grad(node.op);
     for (uint32_t i = 0; i < node.input_count; i++)
-        node.inputs[i] = (inputs_by_rows(whole) >> i & 1) != 0
+        node.inputs[i] = (row_sliced_input_mask(whole) >> i & 1) != 0
                              ? band_slice(b, whole->inputs[i], of_loss && i > 0)
                              : b->map[whole->inputs[i]];
     for (uint32_t j = 0; j < output_count_of(whole); j++) {
         const gm_value value = whole->output_first + j;
-        outputs[j] = is_by_rows(b, value) ? band_desc(b, value, is_softmax(node.op))
-                                          : b->program->values[value];
+        outputs[j] = is_computed_per_row(b, value) ? band_desc(b, value, is_softmax(node.op))
+                                                   : b->program->values[value];
     }
     const gm_value first = gm_derived_node_add(b->to, &node, outputs);
     for (uint32_t j = 0; j < output_count_of(whole); j++) {
         const gm_value value = whole->output_first + j;
         const gm_value terms[] = {node.inputs[0], node.inputs[1], first + 2, first + 3};
         b->band[value] = first + j;
-        parts_of(b, value)[b->number] = is_loss(whole, value)
-                                            ? node_add(b, GM_OP_ROW_LOSSES, terms, 4, 0, outputs[2])
-                                        : b->wide[value]       ? band_tile_hashes_add(b, value)
-                                        : is_by_rows(b, value) ? first + j
-                                                               : running_sum_add(b, value);
+        value_band_parts(b, value)[b->number] =
+            is_loss(whole, value)           ? node_add(b, GM_OP_ROW_LOSSES, terms, 4, 0, outputs[2])
+            : b->wide[value]                ? band_tile_hashes_add(b, value)
+            : is_computed_per_row(b, value) ? first + j
+                                            : running_sum_add(b, value);
     }
 }
 
@@ -341,7 +341,7 @@ static gm_value parts_concat(struct banding *b, gm_value *parts, struct gm_tenso
 
 static void merkle_root_add(struct banding *b, gm_value value)
 {
-    const gm_value chunks = parts_concat(b, parts_of(b, value), chunks_desc(b, b->rows));
+    const gm_value chunks = parts_concat(b, value_band_parts(b, value), chunks_desc(b, b->rows));
     const gm_value root = node_add(b, GM_OP_TREE_ROOT, &chunks, 1, 0,
                                    gm_tensor_desc_make(GM_DTYPE_U32, 1, &(uint64_t){ROOT_WORDS}));
     gm_derived_output_add(b->to, root);
@@ -349,7 +349,7 @@ static void merkle_root_add(struct banding *b, gm_value value)
         b->to->values[root].root_of = b->from->values[value].origin;
 }
 
-static void value_join(struct banding *b, const struct gm_node *node, gm_value value)
+static void value_bands_join(struct banding *b, const struct gm_node *node, gm_value value)
 {
     const struct gm_tensor_desc *whole = &b->program->values[value];
     if (b->wide[value]) {
@@ -358,12 +358,13 @@ static void value_join(struct banding *b, const struct gm_node *node, gm_value v
         return;
     }
     if (is_loss(node, value)) {
-        const gm_value terms = parts_concat(b, parts_of(b, value), b->program->values[value + 2]);
+        const gm_value terms =
+            parts_concat(b, value_band_parts(b, value), b->program->values[value + 2]);
         b->map[value] = node_add(b, GM_OP_SUM, &terms, 1, 0, *whole);
-    } else if (is_by_rows(b, value)) {
-        b->map[value] = parts_concat(b, parts_of(b, value), *whole);
+    } else if (is_computed_per_row(b, value)) {
+        b->map[value] = parts_concat(b, value_band_parts(b, value), *whole);
     } else {
-        b->map[value] = parts_of(b, value)[b->band_count - 1];
+        b->map[value] = value_band_parts(b, value)[b->band_count - 1];
         return;
     }
     gm_derived_trace_inherit(b->to, b->map[value], b->from, value);
@@ -378,13 +379,13 @@ static void program_write(struct banding *b)
     }
     for (b->number = 0; b->number < b->band_count; b->number++) {
         for (uint32_t n = b->first; n <= b->last; n++) {
-            if (is_cut(b->cuts[n]))
+            if (is_split_into_bands(b->cuts[n]))
                 band_node_add(b, &nodes[n]);
         }
     }
     for (uint32_t n = b->first; n <= b->last; n++) {
-        for (uint32_t j = 0; is_cut(b->cuts[n]) && j < output_count_of(&nodes[n]); j++)
-            value_join(b, &nodes[n], nodes[n].output_first + j);
+        for (uint32_t j = 0; is_split_into_bands(b->cuts[n]) && j < output_count_of(&nodes[n]); j++)
+            value_bands_join(b, &nodes[n], nodes[n].output_first + j);
     }
     for (uint32_t n = b->first; n < b->program->node_count; n++) {
         if (n > b->last || b->cuts[n] == CUT_LATER)

@@ -55,7 +55,7 @@ static struct gm_derived *derived_new(const struct gm_program *program, uint32_t
     return derived;
 }
 
-struct gm_derived *gm_derived_of(const struct gm_program *program, enum gm_trace trace)
+struct gm_derived *gm_derived_from_program(const struct gm_program *program, enum gm_trace trace)
 {
     struct gm_derived *derived = derived_new(program, program->node_count, program->value_count);
     for (uint32_t n = 0; derived != NULL && trace != GM_TRACE_NONE && n < program->node_count;
@@ -200,7 +200,8 @@ struct gm_plan_life *gm_plan_lifetimes_new(const struct gm_program *program, uin
     return lives;
 }
 
-enum gm_status gm_plan_peak(const struct gm_program *program, uint64_t *bytes, uint32_t *node)
+enum gm_status gm_plan_peak_memory_find(const struct gm_program *program, uint64_t *bytes,
+                                        uint32_t *node)
 {
     struct gm_plan_life *lives = gm_plan_lifetimes_new(program, 0);
     uint64_t *change = gm_mem_new((size_t)program->node_count + 1, sizeof *change);

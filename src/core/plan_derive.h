@@ -17,7 +17,7 @@ struct gm_derived {
 
 /* Returns an unchanged copy of the task's program. Every function here that returns a pointer
    returns NULL if out of memory. */
-struct gm_derived *gm_derived_of(const struct gm_program *program, enum gm_trace trace);
+struct gm_derived *gm_derived_from_program(const struct gm_program *program, enum gm_trace trace);
 void gm_derived_free(struct gm_derived *derived); /* NULL is allowed */
 
 /* ---- the three derivations, in the order in which they are applied ---- */
@@ -78,8 +78,8 @@ struct gm_plan_life {
 };
 struct gm_plan_life *gm_plan_lifetimes_new(const struct gm_program *program, uint32_t turn);
 /* Computes the arena's peak of live bytes, and the first node at which it is reached. */
-enum gm_status gm_plan_peak(const struct gm_program *program, uint64_t *bytes,
-                            uint32_t *node) GM_MUST_USE;
+enum gm_status gm_plan_peak_memory_find(const struct gm_program *program, uint64_t *bytes,
+                                        uint32_t *node) GM_MUST_USE;
 
 /* Assigns memory to a derived program's values (plan.c). It takes ownership of `derived`, even on
    failure. */

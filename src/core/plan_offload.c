@@ -64,8 +64,8 @@ uint64_t gm_plan_offloaded_bytes(const struct gm_plan *plan)
    saved. */
 enum kind { TABLE, ACTIVATION, WEIGHT, NEITHER };
 
-static void kinds_find(const struct gm_derived *from, const struct gm_plan_life *lives,
-                       enum kind *kinds)
+static void offload_kinds_assign(const struct gm_derived *from, const struct gm_plan_life *lives,
+                                 enum kind *kinds)
 {
     const struct gm_program *program = &from->program;
     uint64_t bytes[2] = {0, frozen_bytes(program)};
@@ -99,7 +99,7 @@ enum gm_status gm_plan_offloads_choose(const struct gm_derived *from, uint64_t h
     *out = (struct gm_plan_moves){gm_mem_new(program->value_count, sizeof *out->values), 0};
     const bool there = lives != NULL && kinds != NULL && out->values != NULL;
     if (there)
-        kinds_find(from, lives, kinds);
+        offload_kinds_assign(from, lives, kinds);
     for (enum kind kind = TABLE; there && kind < NEITHER; kind++) {
         for (gm_value v = 0; v < program->value_count; v++) {
             if (kinds[v] != kind || size_of(program, v) > host_bytes)
@@ -156,7 +156,7 @@ static void load_schedule(struct loader *l, uint32_t n, gm_value value)
     at->used = n;
 }
 
-static void loads_find(struct loader *l)
+static void host_loads_schedule(struct loader *l)
 {
     const struct gm_program *program = &l->from->program;
     for (uint32_t n = 0; n < program->node_count; n++) {
@@ -184,7 +184,8 @@ static void loads_find(struct loader *l)
 
 /* ---- writing the derived program ---- */
 
-static gm_value copy_add(struct gm_derived *to, gm_value value, const struct gm_tensor_desc *desc)
+static gm_value copy_node_add(struct gm_derived *to, gm_value value,
+                              const struct gm_tensor_desc *desc)
 {
     const struct gm_node node = {.op = GM_OP_COPY, .input_count = 1, .inputs = {value}};
     return gm_derived_node_add(to, &node, desc);
@@ -201,7 +202,7 @@ static void node_write(struct loader *l, struct gm_derived *to, uint32_t n, gm_v
         const gm_value value = node->output_first + j;
         if (!l->values[value].host)
             continue;
-        l->values[value].home = copy_add(to, map[value], &program->values[value]);
+        l->values[value].home = copy_node_add(to, map[value], &program->values[value]);
         gm_derived_output_add(to, l->values[value].home);
         if (!to->failed)
             to->values[l->values[value].home].host = true;
@@ -221,7 +222,7 @@ static struct gm_derived *program_write(struct loader *l)
     for (uint32_t n = 0; n < program->node_count; n++) {
         for (; load < l->loads + l->load_count && load->before == n; load++)
             map[load->value] =
-                copy_add(to, l->values[load->value].home, &program->values[load->value]);
+                copy_node_add(to, l->values[load->value].home, &program->values[load->value]);
         node_write(l, to, n, map);
     }
     return gm_derived_finish(to, l->from, map);
@@ -243,7 +244,7 @@ struct gm_derived *gm_derive_offload(const struct gm_derived *from, struct gm_pl
         for (uint32_t i = 0; i < offloads.count; i++)
             l.values[offloads.values[i]] =
                 (struct offloaded){.host = true, .home = offloads.values[i], .used = NO_NODE};
-        loads_find(&l);
+        host_loads_schedule(&l);
         to = program_write(&l);
     }
     gm_mem_free(l.values);

@@ -42,7 +42,8 @@ static double size_of(const struct gm_program *program, gm_value value)
 
 /* Returns each value's initial fate. Large values whose last use precedes the memory peak
    (from->turn) start as DROPPED. */
-static enum fate *fates_new(const struct gm_derived *from, const struct gm_plan_life *lives)
+static enum fate *keep_or_drop_states_new(const struct gm_derived *from,
+                                          const struct gm_plan_life *lives)
 {
     const struct gm_program *program = &from->program;
     enum fate *fates = lives == NULL ? NULL : gm_mem_new(program->value_count, sizeof *fates);
@@ -62,7 +63,7 @@ static enum fate *fates_new(const struct gm_derived *from, const struct gm_plan_
 /* ---- writing the derived program ---- */
 
 /* Returns the node's first input that has been dropped and not yet recomputed, or GM_VALUE_NONE. */
-static gm_value input_missing(const struct gm_node *node, const gm_value *map)
+static gm_value dropped_input_find(const struct gm_node *node, const gm_value *map)
 {
     for (uint32_t i = 0; i < node->input_count; i++) {
         if (map[node->inputs[i]] == GM_VALUE_NONE)
@@ -79,7 +80,7 @@ static void node_write(struct gm_derived *to, const struct gm_derived *from, uin
     uint32_t depth = 0;
     stack[depth++] = n;
     while (depth > 0) {
-        const gm_value missing = input_missing(&from->program.nodes[stack[depth - 1]], map);
+        const gm_value missing = dropped_input_find(&from->program.nodes[stack[depth - 1]], map);
         if (missing != GM_VALUE_NONE) {
             stack[depth++] = lives[missing].first;
             continue;
@@ -93,7 +94,7 @@ struct gm_derived *gm_derive_recompute(const struct gm_derived *from, struct gm_
 {
     const struct gm_program *program = &from->program;
     struct gm_plan_life *lives = gm_plan_lifetimes_new(program, from->turn);
-    enum fate *fates = fates_new(from, lives);
+    enum fate *fates = keep_or_drop_states_new(from, lives);
     uint32_t *stack = gm_mem_new(program->node_count, sizeof *stack);
     gm_value *map = NULL;
     struct gm_derived *to = fates != NULL && stack != NULL ? gm_derived_begin(from, &map) : NULL;
@@ -161,7 +162,8 @@ static int compare_candidates(const void *a, const void *b)
 /* Returns the extra cost of a residual addition whose branch ends in a norm, as in Gemma and OLMo.
    The norm's input is saved, so such additions look free to recompute. Dropped first, they would
    join all layers into one group and fill its size limit, so each is charged for its branch. */
-static double branch_flops(const struct chooser *c, const struct gm_node *node, gm_value term)
+static double residual_branch_flops(const struct chooser *c, const struct gm_node *node,
+                                    gm_value term)
 {
     const struct gm_node *norm = &c->program->nodes[c->lives[term].first];
     if (node->op != GM_OP_ADD || norm->op != GM_OP_RMSNORM || c->fates[norm->inputs[0]] != SAVED)
@@ -178,7 +180,7 @@ static void candidates_find(struct chooser *c)
         for (uint32_t i = 0; i < node->input_count; i++) {
             if (c->fates[node->inputs[i]] == DROPPED)
                 member->chain_flops += c->members[c->lives[node->inputs[i]].first].chain_flops +
-                                       branch_flops(c, node, node->inputs[i]);
+                                       residual_branch_flops(c, node, node->inputs[i]);
         }
         for (gm_value v = node->output_first; v < node->output_first + output_count_of(node); v++) {
             if (c->fates[v] != SAVED)
@@ -214,7 +216,7 @@ static bool node_reads(const struct gm_node *node, gm_value value)
 }
 
 /* Collects in `visited` the nodes and groups that would merge if the value were dropped. */
-static void group_visit(struct chooser *c, gm_value value)
+static void merging_groups_collect(struct chooser *c, gm_value value)
 {
     const struct gm_plan_life *life = &c->lives[value];
     c->visited_count = 0;
@@ -235,10 +237,11 @@ static void group_visit(struct chooser *c, gm_value value)
 
 /* Drops the value if its recomputation group stays within `bound_bytes`, and the extra work within
  *flops_left. Returns whether it did. */
-static bool drop_try(struct chooser *c, gm_value value, double bound_bytes, double *flops_left)
+static bool value_drop_try(struct chooser *c, gm_value value, double bound_bytes,
+                           double *flops_left)
 {
     double bytes = size_of(c->program, value), flops = 0;
-    group_visit(c, value);
+    merging_groups_collect(c, value);
     for (uint32_t k = 0; k < c->visited_count; k++) {
         const struct member *member = &c->members[c->visited[k]];
         bytes += member->bytes;
@@ -256,7 +259,7 @@ static bool drop_try(struct chooser *c, gm_value value, double bound_bytes, doub
     return true;
 }
 
-static void drops_choose(struct chooser *c, double bound_bytes, struct gm_plan_moves *out)
+static void dropped_values_choose(struct chooser *c, double bound_bytes, struct gm_plan_moves *out)
 {
     /* Splitting the logits into bands may already recompute some values. That is no part of the
        task's own work, and uses up some of the recomputation budget. */
@@ -272,7 +275,7 @@ static void drops_choose(struct chooser *c, double bound_bytes, struct gm_plan_m
     out->count = 0;
     c->visits = 0;
     for (uint32_t i = 0; i < c->candidate_count && c->visits <= visits_max; i++) {
-        if (drop_try(c, c->candidates[i].value, bound_bytes, &flops_left))
+        if (value_drop_try(c, c->candidates[i].value, bound_bytes, &flops_left))
             out->values[out->count++] = c->candidates[i].value;
     }
 }
@@ -292,7 +295,8 @@ static enum gm_status peak_bytes_with_drops(const struct chooser *c, struct gm_p
         gm_derived_free(recomputing);
     }
     const enum gm_status status =
-        derived == NULL ? GM_NO_MEMORY : gm_plan_peak(&derived->program, bytes, &(uint32_t){0});
+        derived == NULL ? GM_NO_MEMORY
+                        : gm_plan_peak_memory_find(&derived->program, bytes, &(uint32_t){0});
     for (uint32_t j = c->program->output_count;
          status == GM_OK && j < derived->program.output_count; j++)
         *bytes +=
@@ -312,11 +316,11 @@ struct best {
     uint64_t peak_bytes;
 };
 
-static enum gm_status bound_try(struct chooser *c, double bound_bytes, struct best *best,
-                                struct gm_plan_moves *drops)
+static enum gm_status memory_bound_try(struct chooser *c, double bound_bytes, struct best *best,
+                                       struct gm_plan_moves *drops)
 {
     uint64_t bytes;
-    drops_choose(c, bound_bytes, drops);
+    dropped_values_choose(c, bound_bytes, drops);
     GM_TRY(peak_bytes_with_drops(c, *drops, &bytes));
     if (bytes < best->peak_bytes)
         *best = (struct best){bound_bytes, bytes};
@@ -329,15 +333,15 @@ static enum gm_status best_drops_choose(struct chooser *c, struct gm_plan_moves 
     GM_TRY(peak_bytes_with_drops(c, *out, &best.peak_bytes));
     candidates_find(c);
     for (uint32_t k = 0; k < BOUNDS_MAX && c->candidate_count > 0; k++)
-        GM_TRY(bound_try(c, c->saved_bytes / (1U << k), &best, out));
+        GM_TRY(memory_bound_try(c, c->saved_bytes / (1U << k), &best, out));
     /* If layers differ in size, as in Qwen3.5, halving can skip the limit that fits one layer per
        group, so also try limits near the best one. */
     const double near_bytes = best.bound_bytes;
     if (near_bytes > 0) {
-        GM_TRY(bound_try(c, 1.5 * near_bytes, &best, out));
-        GM_TRY(bound_try(c, 0.75 * near_bytes, &best, out));
+        GM_TRY(memory_bound_try(c, 1.5 * near_bytes, &best, out));
+        GM_TRY(memory_bound_try(c, 0.75 * near_bytes, &best, out));
     }
-    drops_choose(c, best.bound_bytes, out);
+    dropped_values_choose(c, best.bound_bytes, out);
     return GM_OK;
 }
 
@@ -346,7 +350,7 @@ enum gm_status gm_plan_drops_choose(struct gm_derived *from, uint64_t host_bytes
 {
     const struct gm_program *program = &from->program;
     *out = (struct gm_plan_moves){NULL, 0};
-    GM_TRY(gm_plan_peak(program, &(uint64_t){0}, &from->turn));
+    GM_TRY(gm_plan_peak_memory_find(program, &(uint64_t){0}, &from->turn));
     struct chooser c = {.from = from,
                         .program = program,
                         .host_bytes = host_bytes,
@@ -354,7 +358,7 @@ enum gm_status gm_plan_drops_choose(struct gm_derived *from, uint64_t host_bytes
                         .members = gm_mem_new(program->node_count, sizeof *c.members),
                         .visited = gm_mem_new(program->node_count, sizeof *c.visited),
                         .candidates = gm_mem_new(program->value_count, sizeof *c.candidates)};
-    c.fates = fates_new(from, c.lives);
+    c.fates = keep_or_drop_states_new(from, c.lives);
     out->values = gm_mem_new(program->value_count, sizeof *out->values);
     const bool there = c.fates != NULL && c.members != NULL && c.visited != NULL &&
                        c.candidates != NULL && out->values != NULL;

@@ -37,8 +37,9 @@ static enum gm_status plan_try(struct search *s, struct gm_derived *derived, boo
 
 /* If the plan fits with all the values dropped or offloaded, bisects for the fewest that
    suffice. */
-static enum gm_status moves_search(struct search *s, remedy *apply, const struct gm_derived *from,
-                                   struct gm_plan_moves moves)
+static enum gm_status fewest_evictions_search(struct search *s, remedy *apply,
+                                              const struct gm_derived *from,
+                                              struct gm_plan_moves moves)
 {
     bool fit;
     GM_TRY(plan_try(s, apply(from, moves), &fit));
@@ -53,7 +54,7 @@ static enum gm_status moves_search(struct search *s, remedy *apply, const struct
 
 /* Searches for a plan with recomputation. `from` already computes its logits in bands, so the first
    attempt, with nothing dropped, tests the bands alone. */
-static enum gm_status drops_search(struct search *s, struct gm_derived *from)
+static enum gm_status recompute_plan_search(struct search *s, struct gm_derived *from)
 {
     struct gm_plan_moves drops;
     bool fit = false;
@@ -61,7 +62,7 @@ static enum gm_status drops_search(struct search *s, struct gm_derived *from)
     if (status == GM_OK)
         status = plan_try(s, gm_derive_recompute(from, (struct gm_plan_moves){NULL, 0}), &fit);
     if (status == GM_OK && !fit && drops.count > 0)
-        status = moves_search(s, gm_derive_recompute, from, drops);
+        status = fewest_evictions_search(s, gm_derive_recompute, from, drops);
     gm_mem_free(drops.values);
     return status;
 }
@@ -77,7 +78,7 @@ static enum gm_status offloads_search(struct search *s, struct gm_derived *from,
                                 ? GM_NO_MEMORY
                                 : gm_plan_offloads_choose(recomputing, host_bytes, &offloads);
     if (status == GM_OK && offloads.count > 0)
-        status = moves_search(s, gm_derive_offload, recomputing, offloads);
+        status = fewest_evictions_search(s, gm_derive_offload, recomputing, offloads);
     gm_mem_free(drops.values);
     gm_mem_free(offloads.values);
     gm_derived_free(recomputing);
@@ -90,14 +91,15 @@ static enum gm_status start_program_derive(const struct search *s, struct gm_der
 {
     struct gm_derived *banded;
     uint64_t plain_bytes, banded_bytes;
-    *out = gm_derived_of(s->task, s->trace);
+    *out = gm_derived_from_program(s->task, s->trace);
     if (*out == NULL)
         return GM_NO_MEMORY;
-    GM_TRY(gm_plan_peak(s->task, &plain_bytes, &(uint32_t){0}));
+    GM_TRY(gm_plan_peak_memory_find(s->task, &plain_bytes, &(uint32_t){0}));
     GM_TRY(gm_derive_bands(*out, &banded));
     if (banded == NULL)
         return GM_OK;
-    const enum gm_status status = gm_plan_peak(&banded->program, &banded_bytes, &(uint32_t){0});
+    const enum gm_status status =
+        gm_plan_peak_memory_find(&banded->program, &banded_bytes, &(uint32_t){0});
     const bool better = status == GM_OK && banded_bytes <= plain_bytes;
     gm_derived_free(better ? *out : banded);
     *out = better ? banded : *out;
@@ -115,7 +117,7 @@ enum gm_status gm_plan_nearest(const struct gm_program *program, enum gm_trace t
     if (!plan_fits(&s, s.best) && trace != GM_TRACE_KEPT) {
         status = start_program_derive(&s, &start);
         if (status == GM_OK)
-            status = drops_search(&s, start);
+            status = recompute_plan_search(&s, start);
         if (status == GM_OK && !plan_fits(&s, s.best) && limits.host_bytes > 0)
             status = offloads_search(&s, start, limits.host_bytes);
     }

@@ -116,7 +116,8 @@ bool gm_quant_encode(enum gm_dtype dtype, const float *weights, uint64_t count, 
     return good;
 }
 
-void gm_quant_nf4_put(const uint8_t *codes, const float *scales, uint64_t count, void *blocks)
+void gm_quant_nf4_blocks_pack(const uint8_t *codes, const float *scales, uint64_t count,
+                              void *blocks)
 {
     assert(count % GM_NF4_BLOCK == 0);
     uint8_t *to = blocks;

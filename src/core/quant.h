@@ -34,7 +34,8 @@ bool gm_quant_encode(enum gm_dtype dtype, const float *weights, uint64_t count,
                      void *blocks) GM_MUST_USE;
 
 /* NF4 blocks from count / 2 bytes of codes and count / 64 scales. */
-void gm_quant_nf4_put(const uint8_t *codes, const float *scales, uint64_t count, void *blocks);
+void gm_quant_nf4_blocks_pack(const uint8_t *codes, const float *scales, uint64_t count,
+                              void *blocks);
 /* The value of an NF4 code from 0 to 15. */
 float gm_quant_nf4_value(uint32_t code);
 

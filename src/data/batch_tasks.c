@@ -63,8 +63,8 @@ struct writing {
 };
 
 /* Lets a sample's first sequence share the longest prefix that the task has already. */
-static void prefix_share(struct writing *w, const struct gm_prefix *prefix,
-                         struct gm_packed_sequence *sequence)
+static void sequence_prefix_reuse(struct writing *w, const struct gm_prefix *prefix,
+                                  struct gm_packed_sequence *sequence)
 {
     sequence->common = gm_prefix_length(prefix) - gm_prefix_set_add(&w->prefixes, prefix);
     for (; gm_prefix_length(prefix) > sequence->common; prefix = prefix->parent)
@@ -87,7 +87,7 @@ static enum gm_status sample_add(struct writing *w, uint32_t sample, struct gm_e
         packed.length = sequence->length;
         packed.position = row * w->shape->length + w->filled[row];
         if (side == 0)
-            prefix_share(w, size.prefix, &packed);
+            sequence_prefix_reuse(w, size.prefix, &packed);
         gm_packed_writer_add(&w->task, &packed);
         w->filled[row] += sequence->length;
         /* The second sequence of a preference pair shares its start with the first. */
@@ -111,7 +111,7 @@ static enum gm_status task_write(struct writing *w, uint64_t task, struct gm_err
     return GM_OK;
 }
 
-static void lists_link(struct writing *w, const uint32_t *rows)
+static void row_sample_lists_build(struct writing *w, const uint32_t *rows)
 {
     w->rows = rows;
     memset(w->first, 0xff, w->epoch_tasks * w->shape->rows * sizeof *w->first);
@@ -129,7 +129,7 @@ static enum gm_status tasks_write(struct writing *w, const uint32_t *rows, uint6
         GM_TRY(gm_blob_writer_new(out->store, &w->writers[i], err));
     for (uint64_t task = 0; task < tasks; task++) {
         if (task % w->epoch_tasks == 0)
-            lists_link(w, rows + task / w->epoch_tasks * w->choice->count * w->pieces);
+            row_sample_lists_build(w, rows + task / w->epoch_tasks * w->choice->count * w->pieces);
         GM_TRY(task_write(w, task % w->epoch_tasks, err));
     }
     for (int i = X; i <= Y; i++) {
@@ -170,7 +170,7 @@ enum gm_status gm_batch_tasks_write(const struct gm_sample_choice *choice,
                         .shape = shape,
                         .pieces = batching->pieces,
                         .epoch_tasks = (uint64_t)batching->steps * batching->shards,
-                        .words = {gm_packed_x_words(shape), gm_packed_y_words(shape)}};
+                        .words = {gm_packed_x_words(shape), gm_packed_y_word_count(shape)}};
     enum gm_status status;
     *out = (struct gm_dataset){.store = choice->samples->data.store};
     w.next = gm_mem_new(choice->count + (w.epoch_tasks + 1) * shape->rows, sizeof *w.next);

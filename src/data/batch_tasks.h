@@ -18,9 +18,9 @@ enum gm_status gm_sample_choice_measure(const struct gm_sample_choice *choice,
                                         struct gm_sample_size *sizes,
                                         struct gm_error *err) GM_MUST_USE;
 
-/* Writes the tasks of the first `steps` steps as a dataset, with `rows` from gm_batching_place. If
-   the samples are `lengths_only`, the dataset has the right shapes but no real data. On success the
-   caller calls gm_dataset_fini. */
+/* Writes the tasks of the first `steps` steps as a dataset, with `rows` from
+   gm_batching_rows_assign. If the samples are `lengths_only`, the dataset has the right shapes but
+   no real data. On success the caller calls gm_dataset_fini. */
 enum gm_status gm_batch_tasks_write(const struct gm_sample_choice *choice,
                                     const struct gm_batching *batching, const uint32_t *rows,
                                     uint64_t steps, struct gm_dataset *out,

@@ -84,7 +84,7 @@ static struct totals totals_at_seq(const struct gm_batching_request *request, ui
     return all;
 }
 
-static bool is_tight(uint64_t tokens, uint64_t room)
+static bool has_little_padding(uint64_t tokens, uint64_t room)
 {
     return (wide)tokens * 100 >= (wide)room * (100 - PADDING_PERCENT);
 }
@@ -92,7 +92,7 @@ static bool is_tight(uint64_t tokens, uint64_t room)
 static bool forces_larger_steps(const struct gm_batching_request *request, const struct totals *all)
 {
     const uint64_t tasks = divide_up(all->count, request->batch) * request->shards;
-    return !is_tight(all->tokens, tasks * all->most.tokens);
+    return !has_little_padding(all->tokens, tasks * all->most.tokens);
 }
 
 uint32_t gm_batching_seq_untruncated(const struct gm_batching_request *request, uint32_t context)
@@ -138,8 +138,8 @@ static wide cost_of(const struct gm_batching *batching, const struct gm_batching
     const wide tokens = gm_packed_x_words(shape);
     return task_count(batching) *
            (tokens * (costs->repeat + (wide)costs->attention * shape->length) +
-            (wide)gm_packed_computed_tokens(shape) * (costs->token - costs->repeat) +
-            (wide)gm_packed_head_tokens(shape) * costs->head);
+            (wide)gm_packed_layer_token_count(shape) * (costs->token - costs->repeat) +
+            (wide)gm_packed_head_token_count(shape) * costs->head);
 }
 
 double gm_batching_flops(const struct gm_batching *batching, const struct gm_batching_costs *costs)
@@ -175,9 +175,9 @@ static bool search_init(struct search *s, const struct gm_batching_request *requ
     return gm_trading_init(&s->epoch, request);
 }
 
-static uint32_t longest_piece(const struct search *s)
+static uint32_t longest_piece_tokens(const struct search *s)
 {
-    return gm_batching_pieces(s->request) == 2 ? s->all.most.longer : s->all.most.tokens;
+    return gm_batching_pieces_per_sample(s->request) == 2 ? s->all.most.longer : s->all.most.tokens;
 }
 
 /* Returns the lowest possible limit on a task's tokens outside shared prefixes. */
@@ -199,7 +199,7 @@ static uint32_t targets_limit_min(const struct search *s, const struct gm_batchi
 
 static void epoch_select(struct gm_trading *e, uint32_t *rows, uint32_t number)
 {
-    e->rows = rows + (size_t)number * e->request->count * gm_batching_pieces(e->request);
+    e->rows = rows + (size_t)number * e->request->count * gm_batching_pieces_per_sample(e->request);
 }
 
 /* Returns whether the model's head should run only on a list of target positions. Preference pairs
@@ -216,8 +216,8 @@ static bool target_lists_needed(const struct gm_trading *e)
 /* Assigns the samples of all epochs to rows. The fullest row or task sets the size of all, so three
    loads are balanced in turn: the tokens per row, the unshared tokens per task if prefixes are
    shared, and the targets per task. */
-static void epochs_place(struct search *s, uint32_t epochs, struct gm_batching *plan,
-                         uint32_t *rows)
+static void epochs_rows_assign(struct search *s, uint32_t epochs, struct gm_batching *plan,
+                               uint32_t *rows)
 {
     struct gm_trading *e = &s->epoch;
     struct gm_packed_shape *shape = &e->plan.shape;
@@ -233,20 +233,20 @@ static void epochs_place(struct search *s, uint32_t epochs, struct gm_batching *
     e->own_max = shares ? unshared_tokens_min(s, plan) : 0;
     for (uint32_t number = 0; shares && number < epochs; number++) {
         epoch_select(e, rows, number);
-        gm_trading_resume(e, number);
+        gm_trading_epoch_state_reset(e, number);
         while (!gm_trading_swap_until_fit(e, PATIENCE_CHOOSING))
             e->own_max = limit_raise(e->own_max);
     }
     shape->head = targets_limit_min(s, plan);
     for (uint32_t number = 0; number < epochs; number++) {
         epoch_select(e, rows, number);
-        gm_trading_resume(e, number);
+        gm_trading_epoch_state_reset(e, number);
         while (target_lists_needed(e) && !gm_trading_swap_until_fit(e, PATIENCE_CHOOSING))
             shape->head = limit_raise(shape->head);
         if (s->request->pairs)
-            shape->pairs = (uint32_t)gm_u64_max(shape->pairs, gm_trading_samples_most(e));
+            shape->pairs = (uint32_t)gm_u64_max(shape->pairs, gm_trading_max_task_samples(e));
         if (shares)
-            distinct = gm_u64_max(distinct, gm_trading_distinct_most(e));
+            distinct = gm_u64_max(distinct, gm_trading_max_distinct_tokens(e));
     }
     shape->head = target_lists_needed(e) ? shape->head : 0;
     shape->longest = s->all.most.longer;
@@ -255,24 +255,26 @@ static void epochs_place(struct search *s, uint32_t epochs, struct gm_batching *
     *plan = e->plan;
 }
 
-enum gm_status gm_batching_place(const struct gm_batching_request *request, uint32_t epochs,
-                                 struct gm_batching *batching, uint32_t *rows, struct gm_error *err)
+enum gm_status gm_batching_rows_assign(const struct gm_batching_request *request, uint32_t epochs,
+                                       struct gm_batching *batching, uint32_t *rows,
+                                       struct gm_error *err)
 {
     struct search s;
     if (!search_init(&s, request))
         return gm_error_no_memory_for(err, "packing the samples");
-    epochs_place(&s, epochs, batching, rows);
+    epochs_rows_assign(&s, epochs, batching, rows);
     gm_trading_fini(&s.epoch);
     return GM_OK;
 }
 
 /* ---- choosing a shape ---- */
 
-static struct gm_batching plan_of(const struct search *s, uint32_t steps, uint32_t shards,
-                                  uint32_t rows)
+static struct gm_batching batching_plan_make(const struct search *s, uint32_t steps,
+                                             uint32_t shards, uint32_t rows)
 {
-    struct gm_batching plan = {steps, shards, {.rows = rows}, gm_batching_pieces(s->request)};
-    const uint64_t least = gm_u64_max(longest_piece(s), divide_up(s->all.most.tokens, rows));
+    struct gm_batching plan = {
+        steps, shards, {.rows = rows}, gm_batching_pieces_per_sample(s->request)};
+    const uint64_t least = gm_u64_max(longest_piece_tokens(s), divide_up(s->all.most.tokens, rows));
     plan.shape.length =
         round_up_to_block(gm_u64_max(divide_up(s->all.tokens, row_count(&plan)), least));
     if (s->shares) /* This is an estimate until the samples are placed. */
@@ -291,7 +293,7 @@ static uint32_t steps_choose(struct search *s)
         return usual;
     uint32_t steps = (uint32_t)divide_up(s->all.tokens, (uint64_t)length * request->shards);
     for (; steps < usual; steps += 1 + steps / 64) {
-        s->epoch.plan = plan_of(s, steps, request->shards, 1);
+        s->epoch.plan = batching_plan_make(s, steps, request->shards, 1);
         s->epoch.plan.shape.length = length;
         gm_trading_samples_assign(&s->epoch, 0);
         if (gm_trading_swap_until_fit(&s->epoch, PATIENCE_CHOOSING))
@@ -303,7 +305,7 @@ static uint32_t steps_choose(struct search *s)
 /* Returns the shards per step at which tasks have a good size for a GPU. It returns fewer if a task
    would otherwise be too small for the longest sample, even in steps of `percent` % of their
    size. */
-static uint32_t shards_usual(const struct search *s, uint32_t steps, uint32_t percent)
+static uint32_t preferred_shard_count(const struct search *s, uint32_t steps, uint32_t percent)
 {
     const uint32_t unit = s->request->shards;
     const uint64_t parts = (uint64_t)steps * unit, tokens = divide_up(s->all.tokens, parts);
@@ -312,7 +314,7 @@ static uint32_t shards_usual(const struct search *s, uint32_t steps, uint32_t pe
         const uint64_t own = divide_up(s->own.sum, parts);
         const uint64_t own_room = GM_TASK_TOKENS - gm_u64_min(s->prefix_tokens, GM_TASK_TOKENS / 2);
         const uint64_t rows_room =
-            GM_SHARED_ROWS_TIMES * gm_u64_max(GM_TASK_TOKENS, longest_piece(s));
+            GM_SHARED_ROWS_TIMES * gm_u64_max(GM_TASK_TOKENS, longest_piece_tokens(s));
         times = gm_u64_min(divide_up(own, own_room), own * percent / 100 / (s->own.most + 1));
         times = gm_u64_max(times, divide_up(tokens, rows_room));
     }
@@ -323,9 +325,9 @@ static uint32_t shards_usual(const struct search *s, uint32_t steps, uint32_t pe
 
 /* Returns whether the plan has little padding. With shared prefixes it always counts as tight,
    since padding is cheap there and already included in the cost. */
-static bool plan_is_tight(const struct search *s, const struct gm_batching *plan)
+static bool plan_has_little_padding(const struct search *s, const struct gm_batching *plan)
 {
-    return s->shares || is_tight(s->all.tokens, row_count(plan) * plan->shape.length);
+    return s->shares || has_little_padding(s->all.tokens, row_count(plan) * plan->shape.length);
 }
 
 /* Scores a plan; lower is better. Version 2 of the job file prefers any plan with little padding.
@@ -334,54 +336,56 @@ static bool plan_is_tight(const struct search *s, const struct gm_batching *plan
 static wide plan_rank(const struct search *s, const struct gm_batching *plan)
 {
     const wide cost = cost_of(plan, &s->request->costs);
-    const bool loose = !plan_is_tight(s, plan);
+    const bool loose = !plan_has_little_padding(s, plan);
     if (!s->request->seeks_cheapest_shape)
         return cost + ((wide)loose << 127);
-    const bool large = plan->shards < shards_usual(s, plan->steps, 100 + BATCH_PERCENT);
+    const bool large = plan->shards < preferred_shard_count(s, plan->steps, 100 + BATCH_PERCENT);
     const unsigned blemishes = (plan->steps != s->steps ? 2U : 0U) + loose + large;
     return cost * (100 + BLEMISH_PERCENT * blemishes);
 }
 
-static bool plan_beats(const struct search *s, const struct gm_batching *best)
+static bool plan_is_better(const struct search *s, const struct gm_batching *best)
 {
     return best->shards == 0 || plan_rank(s, &s->epoch.plan) < plan_rank(s, best);
 }
 
 /* Tries several numbers of rows per task, and keeps the cheapest in `best`. Shorter rows make
    attention cheaper, but are harder to fill. */
-static void rows_try(struct search *s, uint32_t steps, uint32_t shards, struct gm_batching *best)
+static void row_counts_try(struct search *s, uint32_t steps, uint32_t shards,
+                           struct gm_batching *best)
 {
     struct gm_trading *e = &s->epoch;
     for (uint32_t rows = 1; (uint64_t)steps * shards * rows <= e->rows_max; rows += 1 + rows / 8) {
-        e->plan = plan_of(s, steps, shards, rows);
-        if (!plan_beats(s, best))
+        e->plan = batching_plan_make(s, steps, shards, rows);
+        if (!plan_is_better(s, best))
             continue;
         gm_trading_samples_assign(e, 0);
-        while (plan_beats(s, best) && !gm_trading_swap_until_fit(e, PATIENCE_CHOOSING))
+        while (plan_is_better(s, best) && !gm_trading_swap_until_fit(e, PATIENCE_CHOOSING))
             e->plan.shape.length = limit_raise(e->plan.shape.length);
-        if (plan_beats(s, best))
+        if (plan_is_better(s, best))
             *best = e->plan;
     }
 }
 
 /* Other numbers of shards are tried only if those that suit a GPU leave much padding. */
-static void shards_try(struct search *s, uint32_t steps, struct gm_batching *best)
+static void shard_counts_try(struct search *s, uint32_t steps, struct gm_batching *best)
 {
-    const uint32_t unit = s->request->shards, usual = shards_usual(s, steps, 100);
-    const uint32_t smaller =
-        s->request->seeks_cheapest_shape ? shards_usual(s, steps, 100 + BATCH_PERCENT) : usual;
+    const uint32_t unit = s->request->shards, usual = preferred_shard_count(s, steps, 100);
+    const uint32_t smaller = s->request->seeks_cheapest_shape
+                                 ? preferred_shard_count(s, steps, 100 + BATCH_PERCENT)
+                                 : usual;
     const uint64_t tokens = divide_up(s->all.tokens, (uint64_t)steps * unit);
     if (smaller != usual)
-        rows_try(s, steps, smaller, best);
-    rows_try(s, steps, usual, best);
-    if (plan_is_tight(s, best) || tokens <= GM_TASK_TOKENS)
+        row_counts_try(s, steps, smaller, best);
+    row_counts_try(s, steps, usual, best);
+    if (plan_has_little_padding(s, best) || tokens <= GM_TASK_TOKENS)
         return;
     for (uint64_t times =
              divide_up(tokens, gm_u64_max(GM_TASK_TOKENS, 2 * (uint64_t)s->all.most.tokens));
          times * unit <= gm_u64_min(2 * (uint64_t)usual, s->request->shards_max);
          times += 1 + times / 16) {
         if (times * unit != usual && times * unit != smaller)
-            rows_try(s, steps, (uint32_t)times * unit, best);
+            row_counts_try(s, steps, (uint32_t)times * unit, best);
     }
 }
 
@@ -392,19 +396,19 @@ static void larger_steps_try(struct search *s, struct gm_batching *best)
     const struct gm_batching_request *request = s->request;
     if ((wide)s->all.most.tokens * request->count <= (wide)2 * s->all.tokens)
         return;
-    const uint64_t row = (uint64_t)longest_piece(s) * request->shards;
+    const uint64_t row = (uint64_t)longest_piece_tokens(s) * request->shards;
     const uint64_t filling = s->all.tokens / row / divide_up(s->all.tokens, row * s->steps);
     const uint64_t fewest =
         divide_up((uint64_t)request->count * 100, (uint64_t)request->batch * (100 + BATCH_PERCENT));
     for (uint64_t steps = gm_u64_max(filling, fewest);
          steps < s->steps && steps <= gm_u64_max(filling + 1, fewest); steps++)
-        shards_try(s, (uint32_t)steps, best);
+        shard_counts_try(s, (uint32_t)steps, best);
 }
 
 static struct gm_batching plan_find(struct search *s)
 {
     struct gm_batching best = {0};
-    shards_try(s, s->steps, &best);
+    shard_counts_try(s, s->steps, &best);
     if (s->request->seeks_cheapest_shape)
         larger_steps_try(s, &best);
     return best;
@@ -412,24 +416,24 @@ static struct gm_batching plan_find(struct search *s)
 
 /* Places the first epoch, and returns its FLOPs with the real counts of targets and distinct
    tokens. */
-static wide placed_cost(struct search *s, struct gm_batching plan)
+static wide packed_plan_flops(struct search *s, struct gm_batching plan)
 {
-    epochs_place(s, 1, &plan, s->epoch.rows);
+    epochs_rows_assign(s, 1, &plan, s->epoch.rows);
     return cost_of(&plan, &s->request->costs);
 }
 
-static void sharing_try(struct search *s, struct gm_batching *best)
+static void prefix_sharing_try(struct search *s, struct gm_batching *best)
 {
     if ((wide)s->own.sum * 100 > (wide)s->all.tokens * (100 - GM_SHARING_PERCENT))
         return;
     s->shares = true;
     const struct gm_batching shared = plan_find(s);
-    const wide cost = placed_cost(s, shared);
+    const wide cost = packed_plan_flops(s, shared);
     /* Placing samples is slow, so first compare with a lower bound on the unshared plan's cost. */
     struct gm_batching ideal = *best;
     ideal.shape.head = targets_limit_min(s, best);
     if (cost * 100 <= cost_of(&ideal, &s->request->costs) * (100 - GM_SHARING_PERCENT) ||
-        cost * 100 <= placed_cost(s, *best) * (100 - GM_SHARING_PERCENT))
+        cost * 100 <= packed_plan_flops(s, *best) * (100 - GM_SHARING_PERCENT))
         *best = shared;
 }
 
@@ -440,7 +444,8 @@ enum gm_status gm_batching_choose(const struct gm_batching_request *request,
     enum gm_status status = GM_OK;
     if (!search_init(&s, request))
         return gm_error_no_memory_for(err, "packing the samples");
-    uint32_t *rows = gm_mem_new((size_t)request->count * gm_batching_pieces(request), sizeof *rows);
+    uint32_t *rows =
+        gm_mem_new((size_t)request->count * gm_batching_pieces_per_sample(request), sizeof *rows);
     if (rows == NULL) {
         status = gm_error_no_memory_for(err, "packing the samples");
     } else if (s.all.tokens / divide_up(request->count, request->batch) > INT32_MAX / 2) {
@@ -450,7 +455,7 @@ enum gm_status gm_batching_choose(const struct gm_batching_request *request,
         s.steps = steps_choose(&s);
         *out = plan_find(&s);
         if (request->shares_prefixes)
-            sharing_try(&s, out);
+            prefix_sharing_try(&s, out);
     }
     gm_mem_free(rows);
     gm_trading_fini(&s.epoch);

@@ -49,7 +49,7 @@ struct gm_batching_request {
 
 /* Returns how many separately placed pieces a sample has: 2 if a preference pair's sides may go to
    different rows, otherwise 1. */
-static inline uint32_t gm_batching_pieces(const struct gm_batching_request *request)
+static inline uint32_t gm_batching_pieces_per_sample(const struct gm_batching_request *request)
 {
     return request->pairs && request->splits_pairs ? 2 : 1;
 }
@@ -58,7 +58,7 @@ struct gm_batching {
     uint32_t steps; /* the steps per epoch */
     uint32_t shards;
     struct gm_packed_shape shape;
-    uint32_t pieces; /* the pieces per sample, from gm_batching_pieces */
+    uint32_t pieces; /* the pieces per sample, from gm_batching_pieces_per_sample */
 };
 
 /* Chooses the steps, shards and rows, and whether prefixes are shared. */
@@ -68,9 +68,9 @@ enum gm_status gm_batching_choose(const struct gm_batching_request *request,
 /* Assigns the samples of `epochs` epochs to rows, and fills in the rest of the shape. `rows`
    receives a row for each epoch, sample and piece, numbered across the epoch's tasks. A pair's
    first piece is its longer side, or the "chosen" side if both are equally long. */
-enum gm_status gm_batching_place(const struct gm_batching_request *request, uint32_t epochs,
-                                 struct gm_batching *batching, uint32_t *rows,
-                                 struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_batching_rows_assign(const struct gm_batching_request *request, uint32_t epochs,
+                                       struct gm_batching *batching, uint32_t *rows,
+                                       struct gm_error *err) GM_MUST_USE;
 
 /* Returns the FLOPs of one epoch. */
 double gm_batching_flops(const struct gm_batching *batching, const struct gm_batching_costs *costs);

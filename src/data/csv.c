@@ -174,8 +174,8 @@ static void quoted_append(struct gm_buf *out, struct gm_bytes text)
     out->size_bytes = (size_t)(to - out->data);
 }
 
-static enum gm_status cell_keep(struct gm_csv *csv, struct gm_bytes row, struct cell cell,
-                                struct gm_error *err)
+static enum gm_status cell_append(struct gm_csv *csv, struct gm_bytes row, struct cell cell,
+                                  struct gm_error *err)
 {
     const struct gm_bytes text = {row.data + cell.from, cell.to - cell.from};
     if (cell.form == CELL_UNCLOSED || cell.form == CELL_TEXT_AFTER_QUOTE)
@@ -207,7 +207,7 @@ enum gm_status gm_csv_split(struct gm_csv *csv, struct gm_bytes row, size_t expe
             csv->spaced = csv->spaced && space;
         const struct cell cell =
             cell_scan(row, at + (at > 0 && space && csv->spaced), csv->separator);
-        GM_TRY(cell_keep(csv, row, cell, err));
+        GM_TRY(cell_append(csv, row, cell, err));
         at = cell.end + 1;
     }
     if (expected == 0 || csv->count == expected)
@@ -271,7 +271,7 @@ enum gm_status gm_csv_column_find(const struct gm_csv *csv, const char *name, si
                      : GM_OK;
 }
 
-bool gm_csv_missing(const char *cell)
+bool gm_csv_is_missing_value(const char *cell)
 {
     static const char *const words[] = {"",     "nan",  "-nan", "n/a", "na",
                                         "#n/a", "<na>", "null", "none"};

@@ -53,6 +53,6 @@ enum gm_status gm_csv_column_find(const struct gm_csv *csv, const char *name, si
                                   struct gm_error *err) GM_MUST_USE;
 
 /* Whether a trimmed cell of a numeric column stands for a missing value: "", "NaN", "n/a", ... */
-bool gm_csv_missing(const char *cell);
+bool gm_csv_is_missing_value(const char *cell);
 
 #endif

@@ -122,9 +122,9 @@ enum gm_status gm_documents_begin(struct gm_documents *documents, struct gm_blob
 }
 
 /* Stores the input and the target of each position whose target is a token in [from, to). */
-static enum gm_status positions_store(struct gm_documents *documents,
-                                      const struct gm_sample_tokens *tokens, size_t from, size_t to,
-                                      struct gm_error *err)
+static enum gm_status inputs_and_targets_write(struct gm_documents *documents,
+                                               const struct gm_sample_tokens *tokens, size_t from,
+                                               size_t to, struct gm_error *err)
 {
     const uint64_t kept = documents->kept_positions;
     const size_t end = from + gm_u64_min(to - from, kept - gm_u64_min(kept, documents->positions));
@@ -165,8 +165,8 @@ static enum gm_status tokens_add(struct gm_documents *documents,
         }
         run_at(documents, open->run_end - 1)->to++;
     }
-    GM_TRY(positions_store(documents, tokens, from,
-                           alone ? gm_u64_min(count, documents->seq_max + 1) : count, err));
+    GM_TRY(inputs_and_targets_write(
+        documents, tokens, from, alone ? gm_u64_min(count, documents->seq_max + 1) : count, err));
     gm_blake3_update(&documents->hasher, tokens->ids.data, TOKEN_BYTES * count);
     documents->last_token = token_at(tokens, count - 1);
     open->length += count;
@@ -192,7 +192,8 @@ static uint64_t digest_mix(uint64_t digest, uint64_t more)
     return gm_load_u64(hash.bytes);
 }
 
-enum gm_status gm_documents_end(struct gm_documents *documents, bool plain, struct gm_error *err)
+enum gm_status gm_documents_finish_current(struct gm_documents *documents, bool plain,
+                                           struct gm_error *err)
 {
     struct gm_document *open = &documents->open;
     const struct gm_hash ids = gm_blake3_final(&documents->hasher);
@@ -217,7 +218,7 @@ enum gm_status gm_documents_add_pair(struct gm_documents *documents,
     const uint64_t index = document_count(documents);
     for (int i = 0; i < 2; i++) {
         GM_TRY(tokens_add(documents, i == 0 ? &pair->tokens : &pair->rejected, true, err));
-        GM_TRY(gm_documents_end(documents, false, err));
+        GM_TRY(gm_documents_finish_current(documents, false, err));
     }
     struct gm_document *sides = document_at(documents, index);
     uint32_t alike = 0;
@@ -261,8 +262,8 @@ void gm_documents_fini(struct gm_documents *documents)
 /* Returns the document's sequence of at most `limit` positions from `offset` on. It ends at its
    last target, since later tokens cannot affect the loss. *run advances past the runs of targets
    that end within it. */
-static struct gm_sequence sequence_of(const struct gm_documents *documents, uint64_t index,
-                                      uint64_t offset, uint64_t limit, uint64_t *run)
+static struct gm_sequence document_sequence_at(const struct gm_documents *documents, uint64_t index,
+                                               uint64_t offset, uint64_t limit, uint64_t *run)
 {
     const struct gm_document *document = document_at(documents, index);
     struct gm_sequence sequence = {.first = document->first + offset,
@@ -301,7 +302,8 @@ enum gm_status gm_documents_measure(const struct gm_documents *documents,
         struct gm_sample_size size = {0};
         for (uint64_t side = i; side <= i + documents->pairs; side++) {
             uint64_t run = document_at(documents, side)->run_first;
-            const struct gm_sequence whole = sequence_of(documents, side, 0, INT32_MAX - 1, &run);
+            const struct gm_sequence whole =
+                document_sequence_at(documents, side, 0, INT32_MAX - 1, &run);
             gm_sample_size_add(&size, &whole);
         }
         size.prefix = prefix_copy_find(sizes, size.prefix);
@@ -317,7 +319,8 @@ static void document_cut(const struct gm_documents *documents, uint64_t index, u
     const struct gm_document *document = document_at(documents, index);
     uint64_t run = document->run_first, offset = 0;
     do {
-        const struct gm_sequence sequence = sequence_of(documents, index, offset, limit, &run);
+        const struct gm_sequence sequence =
+            document_sequence_at(documents, index, offset, limit, &run);
         if (sequence.targets > 0)
             gm_buf_append(sequences, &sequence, sizeof sequence);
         facts->targets += sequence.targets;

@@ -53,12 +53,12 @@ struct gm_record_sizes {
 enum gm_status gm_documents_begin(struct gm_documents *documents, struct gm_blob_store *store,
                                   const struct gm_text_rules *rules,
                                   struct gm_error *err) GM_MUST_USE;
-/* Appends tokens to the current document, which gm_documents_end finishes. */
+/* Appends tokens to the current document, which gm_documents_finish_current finishes. */
 enum gm_status gm_documents_add(struct gm_documents *documents,
                                 const struct gm_sample_tokens *tokens, bool alone,
                                 struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_documents_end(struct gm_documents *documents, bool plain,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_documents_finish_current(struct gm_documents *documents, bool plain,
+                                           struct gm_error *err) GM_MUST_USE;
 /* Adds a preference pair as two documents. *kept is false if the pair would be dropped even at
    `seq_max`. */
 enum gm_status gm_documents_add_pair(struct gm_documents *documents,

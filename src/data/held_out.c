@@ -101,7 +101,8 @@ static enum gm_status rows_move(struct gm_dataset *dataset, const bool *held,
     return status;
 }
 
-enum gm_status gm_held_out_move(struct gm_dataset *dataset, const bool *held, struct gm_error *err)
+enum gm_status gm_held_out_rows_move(struct gm_dataset *dataset, const bool *held,
+                                     struct gm_error *err)
 {
     return rows_move(dataset, held, NULL, err);
 }
@@ -173,7 +174,7 @@ static enum gm_status token_sets_read(const struct gm_samples *samples, uint64_t
     return GM_OK;
 }
 
-static double shared_count(const uint64_t *a, const uint64_t *b)
+static double set_intersection_size(const uint64_t *a, const uint64_t *b)
 {
     int count = 0;
     for (int i = 0; i < SET_WORDS; i++)
@@ -181,14 +182,14 @@ static double shared_count(const uint64_t *a, const uint64_t *b)
     return count;
 }
 
-static void products_fill(struct comparison *c)
+static void similarity_matrix_fill(struct comparison *c)
 {
     double lengths[ROWS_MAX], means[ROWS_MAX] = {0}, mean = 0;
     for (uint32_t i = 0; i < c->count; i++) {
-        lengths[i] = sqrt(shared_count(c->sets[i], c->sets[i]));
+        lengths[i] = sqrt(set_intersection_size(c->sets[i], c->sets[i]));
         for (uint32_t j = 0; j <= i; j++)
             c->products[i][j] = c->products[j][i] =
-                shared_count(c->sets[i], c->sets[j]) / (lengths[i] * lengths[j]);
+                set_intersection_size(c->sets[i], c->sets[j]) / (lengths[i] * lengths[j]);
     }
     for (uint32_t i = 0; i < c->count; i++) {
         for (uint32_t j = 0; j < c->count; j++)
@@ -203,7 +204,7 @@ static void products_fill(struct comparison *c)
 
 /* Returns the test statistic for one random subset of rows. Trial 0 uses the held-out rows
    themselves. */
-static double distance_of(const struct comparison *c, uint32_t trial)
+static double permutation_statistic(const struct comparison *c, uint32_t trial)
 {
     const struct gm_feistel order = gm_feistel_begin(trial, 0, c->count);
     uint64_t rows[TAIL_MAX];
@@ -221,17 +222,17 @@ static bool held_out_rows_differ(struct comparison *c)
 {
     /* The rounding error that remains when all rows are equal. */
     static const double rounding = 1e-6;
-    products_fill(c);
-    const double own = distance_of(c, 0);
+    similarity_matrix_fill(c);
+    const double own = permutation_statistic(c, 0);
     for (uint32_t trial = 1; trial <= TRIALS; trial++) {
-        if (own <= CLEARLY * distance_of(c, trial) + rounding)
+        if (own <= CLEARLY * permutation_statistic(c, trial) + rounding)
             return false;
     }
     return true;
 }
 
-enum gm_status gm_held_out_differs(const struct gm_samples *samples, uint64_t count, bool *out,
-                                   struct gm_error *err)
+enum gm_status gm_held_out_distribution_differs(const struct gm_samples *samples, uint64_t count,
+                                                bool *out, struct gm_error *err)
 {
     const uint64_t rest = gm_samples_count(samples) - count;
     assert(samples->data.fields[0].desc.dtype == GM_DTYPE_U32 && count > 0 && rest > 0);

@@ -11,8 +11,8 @@ enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t held_count,
                                 struct gm_error *err) GM_MUST_USE;
 
 /* Moves the rows marked in `held` to the end of the dataset. Both groups keep their order. */
-enum gm_status gm_held_out_move(struct gm_dataset *dataset, const bool *held,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_held_out_rows_move(struct gm_dataset *dataset, const bool *held,
+                                     struct gm_error *err) GM_MUST_USE;
 
 /* Returns the random permutation of `count` rows from which the held-out ones are taken for this
    seed. */
@@ -23,7 +23,7 @@ void gm_held_out_mark(bool *held, uint64_t count, uint64_t held_count, uint64_t 
 /* Tests whether the last `count` rows of a text dataset use other tokens than the rest, more than
    chance explains. For shuffled rows, the false positive rate is below 1 in 1000. It reads only a
    few hundred rows, however large the dataset. */
-enum gm_status gm_held_out_differs(const struct gm_samples *samples, uint64_t count, bool *out,
-                                   struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_held_out_distribution_differs(const struct gm_samples *samples, uint64_t count,
+                                                bool *out, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -49,12 +49,12 @@ static void added_tokens_note(struct import *import, const struct gm_sample_toke
     for (size_t i = 0; i < tokens->learned.size_bytes && facts->mark_count < GM_TEXT_MARKS_MAX;
          i++) {
         const uint32_t id = gm_load_u32(tokens->ids.data + i * sizeof id);
-        if (tokens->learned.data[i] == 0 || !gm_tokenizer_added(tokenizer, id))
+        if (tokens->learned.data[i] == 0 || !gm_tokenizer_is_added(tokenizer, id))
             continue;
         uint32_t at = 0;
         while (at < facts->mark_count && facts->marks[at].id != id)
             at++;
-        const struct gm_bytes name = gm_tokenizer_text(tokenizer, id);
+        const struct gm_bytes name = gm_tokenizer_token_text(tokenizer, id);
         if (at < facts->mark_count || name.size_bytes == 0 || name.data[0] <= ' ')
             continue;
         struct gm_text_mark *mark = &facts->marks[facts->mark_count++];
@@ -72,8 +72,9 @@ static bool kind_is_joined(const struct import *import, enum gm_record_kind kind
                                                 : import->rules->join == GM_JOIN_ALL;
 }
 
-static enum gm_status tokens_take(struct import *import, const struct gm_sample_tokens *tokens,
-                                  enum gm_record_kind kind, struct gm_error *err)
+static enum gm_status sample_tokens_store(struct import *import,
+                                          const struct gm_sample_tokens *tokens,
+                                          enum gm_record_kind kind, struct gm_error *err)
 {
     const bool alone = !kind_is_joined(import, kind);
     import->facts->tokens += tokens->learned.size_bytes;
@@ -83,8 +84,8 @@ static enum gm_status tokens_take(struct import *import, const struct gm_sample_
     return import->rows != NULL ? gm_text_rows_add(import->rows, tokens, alone, err) : GM_OK;
 }
 
-static enum gm_status pair_take(struct import *import, const struct gm_text_record *pair,
-                                struct gm_error *err)
+static enum gm_status preference_pair_store(struct import *import,
+                                            const struct gm_text_record *pair, struct gm_error *err)
 {
     bool kept;
     import->facts->tokens += pair->tokens.learned.size_bytes + pair->rejected.learned.size_bytes;
@@ -101,21 +102,21 @@ static enum gm_status pair_take(struct import *import, const struct gm_text_reco
 
 /* Remembers the first record with "label": 0. Whether that marks a bad record or just a class is
    known only after all labels have been seen. */
-static void label_note(struct import *import, const struct gm_text_record *record, const char *path,
-                       uint64_t line)
+static void zero_label_track(struct import *import, const struct gm_text_record *record,
+                             const char *path, uint64_t line)
 {
     import->facts->label_classes |= record->label_class;
     if (record->label_zero && import->label_zero.status == GM_OK)
         (void)gm_error_at(&import->label_zero,
-                          gm_record_mark_refuse("label", "0", &import->label_zero), "%s:%" PRIu64,
-                          path, line);
+                          gm_record_bad_example_refuse("label", "0", &import->label_zero),
+                          "%s:%" PRIu64, path, line);
 }
 
-static enum gm_status record_take(struct import *import, const struct gm_text_item *item,
-                                  struct gm_error *err)
+static enum gm_status encoded_record_store(struct import *import, const struct gm_text_item *item,
+                                           struct gm_error *err)
 {
     const struct gm_text_record *record = item->read;
-    label_note(import, record, item->path, item->line);
+    zero_label_track(import, record, item->path, item->line);
     const uint64_t length = record->tokens.learned.size_bytes;
     if (length == 0) {
         import->facts->empty++;
@@ -124,12 +125,12 @@ static enum gm_status record_take(struct import *import, const struct gm_text_it
     assert(import->rules->pairs == (record->kind == GM_RECORD_PAIR));
     if (!import->rules->pairs) {
         gm_text_facts_length_add(import->facts, length);
-        GM_TRY(tokens_take(import, &record->tokens, record->kind, err));
-        return gm_documents_end(import->documents, false, err);
+        GM_TRY(sample_tokens_store(import, &record->tokens, record->kind, err));
+        return gm_documents_finish_current(import->documents, false, err);
     }
     gm_text_facts_length_add(import->facts,
                              gm_u64_max(length, record->rejected.learned.size_bytes));
-    return pair_take(import, record, err);
+    return preference_pair_store(import, record, err);
 }
 
 static enum gm_status records_import(struct import *import, struct gm_text_file *file,
@@ -148,7 +149,7 @@ static enum gm_status records_import(struct import *import, struct gm_text_file 
 
 static enum gm_status plain_tokens_flush(struct import *import, struct gm_error *err)
 {
-    GM_TRY(tokens_take(import, &import->lesson, GM_RECORD_TEXT, err));
+    GM_TRY(sample_tokens_store(import, &import->lesson, GM_RECORD_TEXT, err));
     gm_sample_tokens_clear(&import->lesson);
     return GM_OK;
 }
@@ -171,8 +172,8 @@ static void end_token_add(struct import *import)
     gm_sample_tokens_add(&import->lesson, end, true);
 }
 
-static enum gm_status part_take(struct import *import, const struct gm_text_item *part,
-                                struct gm_error *err)
+static enum gm_status text_chunk_store(struct import *import, const struct gm_text_item *part,
+                                       struct gm_error *err)
 {
     struct gm_sample_tokens *lesson = &import->lesson;
     if (part->begins)
@@ -188,20 +189,20 @@ static enum gm_status part_take(struct import *import, const struct gm_text_item
     if (!part->ends)
         return GM_OK;
     gm_text_facts_length_add(import->facts, import->documents->open.length);
-    return gm_documents_end(import->documents, true, err);
+    return gm_documents_finish_current(import->documents, true, err);
 }
 
 /* Queues for tokenizing as much of the buffered text as later text cannot affect, or all of it at
    the end of the file. */
-static enum gm_status part_import(struct import *import, bool begins, bool ends,
-                                  struct gm_error *err)
+static enum gm_status text_chunk_enqueue(struct import *import, bool begins, bool ends,
+                                         struct gm_error *err)
 {
     struct gm_buf *text = &import->text;
     struct gm_bytes part = gm_buf_view(text);
     if (!ends)
         part.size_bytes = gm_tokenizer_split_point(import->rules->model->tokenizer, part);
-    GM_TRY(gm_text_queue_put(import->queue, &(struct gm_text_item){.begins = begins, .ends = ends},
-                             part, err));
+    GM_TRY(gm_text_queue_push(import->queue, &(struct gm_text_item){.begins = begins, .ends = ends},
+                              part, err));
     memmove(text->data, text->data + part.size_bytes, text->size_bytes - part.size_bytes);
     text->size_bytes -= part.size_bytes;
     return GM_OK;
@@ -224,8 +225,8 @@ static void plain_file_note(struct import *import, const char *path)
     import->plain_count++;
 }
 
-static enum gm_status plain_import(struct import *import, struct gm_text_file *file,
-                                   struct gm_error *err)
+static enum gm_status plain_text_import(struct import *import, struct gm_text_file *file,
+                                        struct gm_error *err)
 {
     bool begins = true;
     /* The bytes searched without finding a place to split. The search is repeated only when the
@@ -249,7 +250,7 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
         const size_t size = import->text.size_bytes;
         if (!ends && size < 2 * searched)
             continue;
-        GM_TRY(part_import(import, begins, ends, err));
+        GM_TRY(text_chunk_enqueue(import, begins, ends, err));
         searched = import->text.size_bytes == size ? size : 0;
         begins = false;
         if (ends)
@@ -259,7 +260,7 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
 
 /* ---- files ---- */
 
-static void progress_tell(struct import *import)
+static void progress_report(struct import *import)
 {
     const uint64_t tokens = import->facts->tokens;
     if ((++import->record_count % QUIET_RECORDS != 0 &&
@@ -270,7 +271,8 @@ static void progress_tell(struct import *import)
     import->rules->on_records(import->rules->ctx, import->record_count);
 }
 
-static enum gm_status item_take(void *ctx, const struct gm_text_item *item, struct gm_error *err)
+static enum gm_status encoded_item_store(void *ctx, const struct gm_text_item *item,
+                                         struct gm_error *err)
 {
     struct import *import = ctx;
     const enum gm_status status = item->error.status;
@@ -283,13 +285,13 @@ static enum gm_status item_take(void *ctx, const struct gm_text_item *item, stru
                    ? GM_OK
                    : gm_error_set(err, status, "%s", item->error.text);
     if (item->record == NULL)
-        return part_take(import, item, err);
-    progress_tell(import);
+        return text_chunk_store(import, item, err);
+    progress_report(import);
     gm_prompting_tally_add(&import->prompting, item->read->settings, item->read->bypasses);
     if (import->rules->records == NULL)
-        return record_take(import, item, err);
+        return encoded_record_store(import, item, err);
     uint64_t row = import->rows->row_count;
-    GM_TRY(record_take(import, item, err));
+    GM_TRY(encoded_record_store(import, item, err));
     for (; row < import->rows->row_count; row++)
         gm_buf_append(import->rules->records, &number, sizeof number);
     return GM_OK;
@@ -303,7 +305,7 @@ static enum gm_status file_import(struct import *import, const char *path, struc
     GM_TRY(gm_text_file_open(&file, path, err));
     file.stop = import->stop;
     const enum gm_status status = format == GM_FORMAT_PLAIN
-                                      ? plain_import(import, &file, err)
+                                      ? plain_text_import(import, &file, err)
                                       : records_import(import, &file, format, err);
     gm_text_file_close(&file);
     import->facts->files++;
@@ -314,7 +316,7 @@ static enum gm_status files_import(struct import *import, const char *pattern, s
 {
     struct gm_files files;
     GM_TRY(gm_files_find(pattern, &files, err));
-    enum gm_status status = gm_records_draw_begin(
+    enum gm_status status = gm_records_sampling_begin(
         &files, import->rules->columns, import->rules->subset, import->stop, &import->draw, err);
     for (size_t i = 0; i < files.count && status == GM_OK; i++)
         status = file_import(import, files.paths[i], err);
@@ -344,7 +346,7 @@ static enum gm_status reader_notes_collect(struct import *import, struct gm_erro
     struct gm_buf notes;
     char *rest;
     gm_buf_init(&notes, SIZE_MAX);
-    gm_record_reader_notes(import->reader, &notes);
+    gm_record_reader_warnings_write(import->reader, &notes);
     gm_buf_append(&notes, "", 1);
     const enum gm_status status = notes.status;
     const char *line = status == GM_OK ? strtok_r((char *)notes.data, "\n", &rest) : NULL;
@@ -352,7 +354,7 @@ static enum gm_status reader_notes_collect(struct import *import, struct gm_erro
         gm_text_facts_note(import->facts, import->rules->validation, "%s", line);
     gm_buf_fini(&notes);
     if (!import->rules->validation)
-        import->facts->turn_end = gm_record_reader_turn_end(import->reader);
+        import->facts->turn_end = gm_record_reader_turn_end_token(import->reader);
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "not enough memory");
 }
 
@@ -377,8 +379,8 @@ static enum gm_status import_run(struct import *import, struct gm_blob_store *st
     GM_TRY(gm_record_reader_new(&options, &import->reader, err));
     gm_sample_tokens_init(&import->lesson);
     gm_buf_init(&import->text, UINT32_MAX);
-    enum gm_status status = gm_text_queue_new(import->reader, rules->thread_count, item_take,
-                                              import, &import->queue, err);
+    enum gm_status status = gm_text_queue_new(import->reader, rules->thread_count,
+                                              encoded_item_store, import, &import->queue, err);
     if (status == GM_OK)
         status = files_import(import, pattern, err);
     if (status == GM_OK && rules->discreet)

@@ -25,7 +25,7 @@ struct fit {
 };
 
 /* Returns the smallest free space of any row that can take `length` tokens, or NONE. */
-static uint32_t room_find(const struct fit *fit, uint32_t length)
+static uint32_t best_fit_space_find(const struct fit *fit, uint32_t length)
 {
     uint32_t word = length / 64;
     uint64_t bits = fit->rooms[word] & UINT64_MAX << length % 64;
@@ -36,7 +36,7 @@ static uint32_t room_find(const struct fit *fit, uint32_t length)
 
 static void sample_place(struct fit *fit, uint32_t sample, uint32_t length)
 {
-    uint32_t room = room_find(fit, length), row = sample;
+    uint32_t room = best_fit_space_find(fit, length), row = sample;
     if (room == NONE) {
         room = fit->seq;
     } else {
@@ -124,7 +124,7 @@ static enum gm_status rows_write(const struct gm_samples *samples, const uint32_
     enum gm_status status = GM_OK;
     for (uint32_t i = 0; i < count && status == GM_OK; i++) {
         if ((order[i] & GM_TOKEN_BEGINS) != 0)
-            status = gm_text_rows_break(&rows, err);
+            status = gm_text_rows_end_row(&rows, err);
         if (status == GM_OK)
             status = sample_copy(samples, order[i] & ~GM_TOKEN_BEGINS, &rows, err);
     }
@@ -134,8 +134,8 @@ static enum gm_status rows_write(const struct gm_samples *samples, const uint32_
     return status;
 }
 
-enum gm_status gm_packing_write(const struct gm_samples *samples, const bool *held, bool side,
-                                uint32_t seq, struct gm_dataset *out, struct gm_error *err)
+enum gm_status gm_packing_rows_write(const struct gm_samples *samples, const bool *held, bool side,
+                                     uint32_t seq, struct gm_dataset *out, struct gm_error *err)
 {
     const uint64_t count = gm_samples_count(samples);
     *out = (struct gm_dataset){.store = samples->data.store};

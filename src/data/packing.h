@@ -17,8 +17,8 @@ bool gm_packing_order(const uint32_t *lengths, uint32_t count, uint32_t seq, uin
 
 /* Packs the samples i for which held[i] == side, of which there must be at least one. On success
    the caller calls gm_dataset_fini. */
-enum gm_status gm_packing_write(const struct gm_samples *samples, const bool *held, bool side,
-                                uint32_t seq, struct gm_dataset *out,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_packing_rows_write(const struct gm_samples *samples, const bool *held, bool side,
+                                     uint32_t seq, struct gm_dataset *out,
+                                     struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -125,7 +125,7 @@ static int forks_compare(const void *one, const void *other)
 
 /* Fills `forks` with the sorted points where records branch off in the trie, each weighted by its
    number of records. Returns their count. */
-static uint32_t forks_list(const struct gm_prefixes *prefixes, struct fork *forks)
+static uint32_t trie_branches_list(const struct gm_prefixes *prefixes, struct fork *forks)
 {
     uint32_t count = 0;
     for (uint32_t i = record_count(prefixes); i-- > 0;) {
@@ -139,7 +139,7 @@ static uint32_t forks_list(const struct gm_prefixes *prefixes, struct fork *fork
     return count;
 }
 
-static void best_keep(struct fork best[static GM_PREFIXES_MAX], struct fork fork)
+static void top_branches_update(struct fork best[static GM_PREFIXES_MAX], struct fork fork)
 {
     struct fork *worst = best;
     for (int i = 1; i < GM_PREFIXES_MAX; i++)
@@ -150,8 +150,8 @@ static void best_keep(struct fork best[static GM_PREFIXES_MAX], struct fork fork
 
 /* Keeps in `best` the forks that save the most: the tokens since the previous fork, times the
    records that repeat them. Unused entries have length 0. */
-static void forks_choose(const struct gm_prefixes *prefixes, const struct fork *forks,
-                         uint32_t count, struct fork best[static GM_PREFIXES_MAX])
+static void top_branches_choose(const struct gm_prefixes *prefixes, const struct fork *forks,
+                                uint32_t count, struct fork best[static GM_PREFIXES_MAX])
 {
     uint64_t followers = 0; /* the number of later records that share the path up to this fork */
     for (uint32_t i = count; i-- > 0;) {
@@ -161,14 +161,14 @@ static void forks_choose(const struct gm_prefixes *prefixes, const struct fork *
             first ? record_at(prefixes, path.record)->branch.length : forks[i - 1].path.length;
         followers += forks[i].weight;
         if ((followers + 1) * GM_PREFIX_RARITY_MAX >= record_count(prefixes))
-            best_keep(best, (struct fork){path, followers * (path.length - before)});
+            top_branches_update(best, (struct fork){path, followers * (path.length - before)});
         followers = first ? 0 : followers;
     }
     qsort(best, GM_PREFIXES_MAX, sizeof *best, forks_compare);
 }
 
-static void records_label(struct gm_prefixes *prefixes,
-                          const struct fork best[static GM_PREFIXES_MAX])
+static void record_prefixes_assign(struct gm_prefixes *prefixes,
+                                   const struct fork best[static GM_PREFIXES_MAX])
 {
     uint32_t next = 0;
     for (uint32_t i = 0; i < record_count(prefixes); i++) {
@@ -197,8 +197,8 @@ enum gm_status gm_prefixes_finish(struct gm_prefixes *prefixes, struct gm_error 
     struct fork *forks = gm_mem_new((size_t)record_count(prefixes) + 1, sizeof *forks);
     if (forks == NULL)
         return gm_error_no_memory_for(err, "comparing the records");
-    forks_choose(prefixes, forks, forks_list(prefixes, forks), best);
-    records_label(prefixes, best);
+    top_branches_choose(prefixes, forks, trie_branches_list(prefixes, forks), best);
+    record_prefixes_assign(prefixes, best);
     gm_mem_free(forks);
     return GM_OK;
 }

@@ -80,8 +80,8 @@ static enum gm_status reader_open(const struct surveying *s, enum gm_survey_kind
 }
 
 /* Reads the first records as `kind`, and sets *out to the first that is usable that way, if any. */
-static enum gm_status reading_try(const struct surveying *s, enum gm_survey_kind kind,
-                                  const json_t *columns, json_t **out, struct gm_error *err)
+static enum gm_status usable_record_find(const struct surveying *s, enum gm_survey_kind kind,
+                                         const json_t *columns, json_t **out, struct gm_error *err)
 {
     struct gm_record_reader *reader;
     if (s->rules->model->tokenizer == NULL)
@@ -153,10 +153,10 @@ static enum gm_status samples_describe(const struct surveying *s, struct gm_surv
         const struct gm_text_record *read;
         struct gm_error why;
         if (gm_record_reader_encode(reader, record, &read, &why) == GM_OK)
-            failed |= ignored_columns_note(record, columns, gm_record_reader_unread(reader),
+            failed |= ignored_columns_note(record, columns, gm_record_reader_unused_fields(reader),
                                            out->left_out);
     }
-    out->chats = gm_record_reader_turn_end(reader) != GM_TOKEN_NONE;
+    out->chats = gm_record_reader_turn_end_token(reader) != GM_TOKEN_NONE;
     json_decref(records);
     gm_record_reader_free(reader);
     return failed == 0 ? GM_OK : gm_error_no_memory(err);
@@ -164,7 +164,7 @@ static enum gm_status samples_describe(const struct surveying *s, struct gm_surv
 
 /* ---- reasoning ---- */
 
-bool gm_templates_mention(const struct gm_model_files *model, const char *name)
+bool gm_chat_templates_contain(const struct gm_model_files *model, const char *name)
 {
     const char *key;
     json_t *source;
@@ -250,7 +250,7 @@ static json_t *columns_propose(const struct surveying *s, const json_t *first, b
     const char *thought = gm_record_reasoning_column(first);
     json_t *columns = gm_record_columns_infer(first, answered);
     if (columns != NULL && answered && thought != NULL &&
-        gm_templates_mention(s->rules->model, "reasoning_content"))
+        gm_chat_templates_contain(s->rules->model, "reasoning_content"))
         (void)json_object_set_new(columns, "reasoning", json_string(thought));
     return columns;
 }
@@ -283,7 +283,8 @@ static enum gm_status file_survey(const struct surveying *s, const json_t *first
                            ? columns_propose(s, first, kind == GM_SURVEY_SAMPLES)
                            : NULL;
         if (!ways[i].renames || out->columns != NULL)
-            GM_TRY(reading_try(s, kind, ways[i].renames ? out->columns : given, &record, err));
+            GM_TRY(
+                usable_record_find(s, kind, ways[i].renames ? out->columns : given, &record, err));
         out->kind = record != NULL ? kind : out->kind;
     }
     out->unreadable = record == NULL;
@@ -296,7 +297,7 @@ static enum gm_status file_survey(const struct surveying *s, const json_t *first
                     : is_prompt_only(first)                  ? GM_SURVEY_PROMPTS
                                                              : GM_SURVEY_SAMPLES;
     if (out->kind == GM_SURVEY_SAMPLES && given == NULL && (record == NULL || is_document(record)))
-        out->labels = gm_record_columns_labelled(first);
+        out->labels = gm_record_label_columns_guess(first);
     json_decref(record);
     return out->unreadable ? GM_OK : samples_describe(s, out, err);
 }

@@ -33,6 +33,6 @@ void gm_survey_fini(struct gm_survey *survey);
    may be NULL. */
 bool gm_records_have_reasoning(const char *pattern, const json_t *columns, const atomic_bool *stop);
 /* Returns whether `name` occurs in the source of any of the model's chat templates. */
-bool gm_templates_mention(const struct gm_model_files *model, const char *name);
+bool gm_chat_templates_contain(const struct gm_model_files *model, const char *name);
 
 #endif

@@ -160,8 +160,8 @@ static bool fields_rename(struct gm_records *records, json_t *record)
 
 /* Reads the next record, with its fields renamed. If "columns" has templates, *row gets the
    original fields for them to read. */
-static enum gm_status renamed_next(struct gm_records *records, json_t **out, json_t **row,
-                                   uint64_t *line, struct gm_error *err)
+static enum gm_status renamed_record_read(struct gm_records *records, json_t **out, json_t **row,
+                                          uint64_t *line, struct gm_error *err)
 {
     if (records->format != GM_FORMAT_JSON) {
         GM_TRY(gm_csv_records_next(&records->table, out, line, err));
@@ -185,9 +185,9 @@ enum gm_status gm_records_next(struct gm_records *records, json_t **out, uint64_
     records->templates.keeps_sources = records->table.spells;
     for (;;) {
         json_t *record = NULL, *row = NULL;
-        enum gm_status status = renamed_next(records, &record, &row, line, err);
+        enum gm_status status = renamed_record_read(records, &record, &row, line, err);
         const bool skips = status == GM_OK && record != NULL && records->draw != NULL &&
-                           !gm_subset_draw_takes(records->draw);
+                           !gm_subset_includes_next(records->draw);
         if (status == GM_OK && record != NULL && row != NULL && !skips) {
             status = gm_record_templates_apply(&records->templates, row, record, err);
             if (status != GM_OK)
@@ -227,9 +227,9 @@ static enum gm_status file_records_count(const char *path, const json_t *columns
     return status;
 }
 
-enum gm_status gm_records_draw_begin(const struct gm_files *files, const json_t *columns,
-                                     struct gm_subset subset, const atomic_bool *stop,
-                                     struct gm_subset_draw *out, struct gm_error *err)
+enum gm_status gm_records_sampling_begin(const struct gm_files *files, const json_t *columns,
+                                         struct gm_subset subset, const atomic_bool *stop,
+                                         struct gm_subset_draw *out, struct gm_error *err)
 {
     struct gm_subset_draw counting = {.left = UINT64_MAX};
     for (size_t i = 0; i < files->count && subset.count > 0; i++)
@@ -239,7 +239,7 @@ enum gm_status gm_records_draw_begin(const struct gm_files *files, const json_t 
 }
 
 /* The first field that `columns` names and no record has had, or NULL. */
-static const char *field_missing(const struct gm_records *records)
+static const char *missing_field_find(const struct gm_records *records)
 {
     const char *field;
     json_t *column;
@@ -258,10 +258,10 @@ enum gm_status gm_records_columns_check(struct gm_records *records, struct gm_er
     enum { LOOK_AHEAD = 10000 };
     json_t *record;
     uint64_t line;
-    while (!records->ended && field_missing(records) != NULL && records->count < LOOK_AHEAD &&
+    while (!records->ended && missing_field_find(records) != NULL && records->count < LOOK_AHEAD &&
            gm_records_next(records, &record, &line, NULL) == GM_OK && record != NULL)
         json_decref(record);
-    const char *field = field_missing(records);
+    const char *field = missing_field_find(records);
     if (field == NULL)
         return GM_OK;
     return gm_error_set(err, GM_INVALID,

@@ -48,9 +48,10 @@ enum gm_status gm_records_next(struct gm_records *records, json_t **out, uint64_
                                struct gm_error *err) GM_MUST_USE;
 /* Prepares to draw a random subset of the files' records, which it reads in order to count them. If
    subset.count is 0, all records are taken and nothing is read. `stop` may be NULL. */
-enum gm_status gm_records_draw_begin(const struct gm_files *files, const json_t *columns,
-                                     struct gm_subset subset, const atomic_bool *stop,
-                                     struct gm_subset_draw *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_records_sampling_begin(const struct gm_files *files, const json_t *columns,
+                                         struct gm_subset subset, const atomic_bool *stop,
+                                         struct gm_subset_draw *out,
+                                         struct gm_error *err) GM_MUST_USE;
 /* Call this after reading the last wanted record. It returns GM_INVALID if `columns` names a field
    that no record had, but first looks for that field in some of the unread records. */
 enum gm_status gm_records_columns_check(struct gm_records *records,

@@ -104,7 +104,8 @@ enum gm_status gm_repeats_count(const uint64_t *digests, const bool *held, uint6
 
 /* Draws groups of equal samples, and marks each one's earliest sample in `held`. `sizes` has a
    group's size at that sample and 0 elsewhere, so that every group has the same chance. */
-static void groups_draw(const struct gm_repeats_draw *draw, const uint64_t *sizes, bool *held)
+static void held_out_groups_draw(const struct gm_repeats_draw *draw, const uint64_t *sizes,
+                                 bool *held)
 {
     const struct gm_feistel order = gm_held_out_order(draw->count, draw->seed);
     uint64_t taken = 0, smallest = 0, smallest_size = draw->count / 2 + 1;
@@ -136,7 +137,7 @@ enum gm_status gm_repeats_hold_out(const struct gm_repeats_draw *draw, bool *hel
             sizes[entries[first].sample] = end - first;
     }
     if (made)
-        groups_draw(draw, sizes, held);
+        held_out_groups_draw(draw, sizes, held);
     for (uint64_t i = 1; made && i < count; i++) {
         if (entries[i].digest == entries[i - 1].digest)
             held[entries[i].sample] = held[entries[i - 1].sample];

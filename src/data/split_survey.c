@@ -116,7 +116,7 @@ static void split_find(struct file *file)
     }
 }
 
-enum gm_file_use gm_listing_split_named(const char *name)
+enum gm_file_use gm_listing_split_from_name(const char *name)
 {
     struct file file = {.name = name};
     split_find(&file);
@@ -207,7 +207,7 @@ static bool duplicate_formats_drop(struct listing *list)
 /* ---- assigning files to training, validation and test ---- */
 
 /* The split that is the whole name of the file's outermost folder, if any. */
-static enum gm_file_use folder_split(const struct file *file)
+static enum gm_file_use split_from_folder(const struct file *file)
 {
     const size_t size = strcspn(file->name, "/");
     return file->name[size] == '/' ? split_from_word(file->name, size) : GM_USE_NONE;
@@ -219,11 +219,11 @@ static void folder_splits_prefer(struct listing *list)
 {
     bool has[GM_USE_COUNT] = {false};
     for (const struct file *file = list->files; file < list->files + list->count; file++)
-        has[folder_split(file)] |= kind_of(file) != OTHER;
+        has[split_from_folder(file)] |= kind_of(file) != OTHER;
     if (!has[GM_USE_TRAINING] || !has[GM_USE_TEST])
         return;
     for (struct file *file = list->files; file < list->files + list->count; file++) {
-        const enum gm_file_use split = folder_split(file);
+        const enum gm_file_use split = split_from_folder(file);
         const bool crosses = (split == GM_USE_TEST && file->split == GM_USE_TRAINING) ||
                              (split == GM_USE_TRAINING && file->split == GM_USE_TEST);
         if (!crosses || file->plainly)
@@ -252,7 +252,7 @@ static void title_splits_ignore(struct listing *list)
 }
 
 /* The kind that most data files of this split have; OTHER if there are none. */
-static enum kind kind_choose(const struct listing *list, enum gm_file_use split)
+static enum kind majority_file_kind(const struct listing *list, enum gm_file_use split)
 {
     size_t counts[KIND_COUNT] = {0};
     enum kind most = OTHER;
@@ -263,14 +263,14 @@ static enum kind kind_choose(const struct listing *list, enum gm_file_use split)
     return most;
 }
 
-static void uses_assign(struct listing *list)
+static void file_uses_assign(struct listing *list)
 {
-    const enum kind trained = kind_choose(list, GM_USE_TRAINING);
+    const enum kind trained = majority_file_kind(list, GM_USE_TRAINING);
     const enum kind kinds[GM_USE_COUNT] = {
-        [GM_USE_NONE] = trained == OTHER ? kind_choose(list, GM_USE_NONE) : OTHER,
+        [GM_USE_NONE] = trained == OTHER ? majority_file_kind(list, GM_USE_NONE) : OTHER,
         [GM_USE_TRAINING] = trained,
-        [GM_USE_VALIDATION] = kind_choose(list, GM_USE_VALIDATION),
-        [GM_USE_TEST] = kind_choose(list, GM_USE_TEST)};
+        [GM_USE_VALIDATION] = majority_file_kind(list, GM_USE_VALIDATION),
+        [GM_USE_TEST] = majority_file_kind(list, GM_USE_TEST)};
     for (struct file *file = list->files; file < list->files + list->count; file++) {
         if (!list->folder || (kind_of(file) != OTHER && kind_of(file) == kinds[file->split]))
             file->use = file->split == GM_USE_NONE ? GM_USE_TRAINING : file->split;
@@ -378,8 +378,8 @@ static enum gm_status listing_survey(struct listing *list, struct gm_split_surve
     title_splits_ignore(list);
     for (struct file *file = list->files; file < list->files + list->count; file++)
         file->has_records = kind_of(file) == RECORDS || kind_of(file) == TABLES;
-    uses_assign(list);
-    GM_TRY(gm_listing_choose(list, out, err));
+    file_uses_assign(list);
+    GM_TRY(gm_listing_splits_choose(list, out, err));
     if (list->choice->use == GM_USE_TRAINING)
         GM_TRY(gm_listing_cards_check(list, out->root, err));
     for (const struct file *file = list->files; file < list->files + list->count; file++) {

@@ -21,7 +21,7 @@ struct gm_subset_draw {
 /* Returns whether the next record is in the subset. This is Knuth's selection sampling, under which
    all subsets are equally likely. A job's hash depends on its samples, so this must never
    change. */
-static inline bool gm_subset_draw_takes(struct gm_subset_draw *draw)
+static inline bool gm_subset_includes_next(struct gm_subset_draw *draw)
 {
     if (draw->left == 0)
         return true;

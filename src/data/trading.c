@@ -64,7 +64,8 @@ bool gm_trading_init(struct gm_trading *e, const struct gm_batching_request *req
 {
     const uint64_t steps = ((uint64_t)request->count + request->batch - 1) / request->batch;
     *e = (struct gm_trading){.request = request};
-    e->rows_max = steps * gm_u64_max(request->batch, request->shards) * gm_batching_pieces(request);
+    e->rows_max = steps * gm_u64_max(request->batch, request->shards) *
+                  gm_batching_pieces_per_sample(request);
     e->tokens = e->rows_max <= UINT32_MAX ? gm_mem_new(3 * e->rows_max, sizeof *e->tokens) : NULL;
     if (e->tokens == NULL)
         return false;
@@ -100,7 +101,7 @@ static uint32_t random_below(struct gm_trading *e, uint64_t limit)
 
 /* Adds a piece to its row's and task's loads, or removes it if `sign` is -1. A pair counts towards
    the task only through its first piece. */
-static void load_add(struct gm_trading *e, uint32_t piece, int64_t sign)
+static void piece_load_add(struct gm_trading *e, uint32_t piece, int64_t sign)
 {
     const uint32_t row = e->rows[piece];
     e->tokens[row] += sign * tokens_of(e, piece);
@@ -111,7 +112,7 @@ static void load_add(struct gm_trading *e, uint32_t piece, int64_t sign)
 }
 
 /* Each epoch is seeded separately, so that its packing does not depend on the number of epochs. */
-void gm_trading_resume(struct gm_trading *e, uint32_t number)
+void gm_trading_epoch_state_reset(struct gm_trading *e, uint32_t number)
 {
     e->random = e->request->seed ^ (uint64_t)number << 32;
     e->ahead[0] = e->ahead[1] = e->random;
@@ -120,7 +121,7 @@ void gm_trading_resume(struct gm_trading *e, uint32_t number)
     assert(row_count(e) <= e->rows_max);
     memset(e->tokens, 0, 3 * e->rows_max * sizeof *e->tokens);
     for (uint32_t i = 0; i < piece_count(e); i++)
-        load_add(e, i, 1);
+        piece_load_add(e, i, 1);
 }
 
 /* Shuffled samples go round-robin to steps, tasks and rows. A pair's two sides swap order in every
@@ -137,7 +138,7 @@ void gm_trading_samples_assign(struct gm_trading *e, uint32_t number)
         for (uint32_t side = 0; side < pieces; side++)
             sample_rows[(side + place / rows) % pieces] = task * rows + (place + side) % rows;
     }
-    gm_trading_resume(e, number);
+    gm_trading_epoch_state_reset(e, number);
 }
 
 /* ---- swapping pieces between rows ---- */
@@ -150,12 +151,12 @@ struct trade {
 
 static void piece_move(struct gm_trading *e, uint32_t piece, uint32_t row)
 {
-    load_add(e, piece, -1);
+    piece_load_add(e, piece, -1);
     e->rows[piece] = row;
-    load_add(e, piece, 1);
+    piece_load_add(e, piece, 1);
 }
 
-static void trade_make(struct gm_trading *e, struct trade trade)
+static void trade_apply(struct gm_trading *e, struct trade trade)
 {
     if (trade.other != NONE)
         piece_move(e, trade.other, e->rows[trade.piece]);
@@ -164,7 +165,7 @@ static void trade_make(struct gm_trading *e, struct trade trade)
 
 /* When one side of a pair moves to another task, the other side must follow, and this returns that
    second move. If there is no piece to swap with, it goes to the row after `trade.to`. */
-static struct trade trade_of_mates(const struct gm_trading *e, struct trade trade)
+static struct trade pair_partner_trade(const struct gm_trading *e, struct trade trade)
 {
     const uint32_t rows = e->plan.shape.rows, other = pair_other_piece(trade.other);
     const uint32_t next = task_of(e, trade.to) * rows + (trade.to + 1) % rows;
@@ -190,7 +191,7 @@ static inline wide excess_change(const int64_t *from, const int64_t *to, int64_t
            excess_squared(*from, limit) - excess_squared(*to, limit);
 }
 
-static inline int64_t tokens_shifted(const struct gm_trading *e, struct trade trade)
+static inline int64_t net_tokens_moved(const struct gm_trading *e, struct trade trade)
 {
     return tokens_of(e, trade.piece) - tokens_of(e, trade.other);
 }
@@ -198,25 +199,25 @@ static inline int64_t tokens_shifted(const struct gm_trading *e, struct trade tr
 static inline wide row_excess_change(const struct gm_trading *e, struct trade trade)
 {
     return excess_change(&e->tokens[e->rows[trade.piece]], &e->tokens[trade.to],
-                         tokens_shifted(e, trade), e->plan.shape.length);
+                         net_tokens_moved(e, trade), e->plan.shape.length);
 }
 
 /* Returns the growth in the rows' excess when both sides of a pair move. They may involve the same
    rows, so the second move is judged by the loads after the first. */
 static wide pair_row_excess_change(struct gm_trading *e, struct trade trade)
 {
-    const int64_t amount = tokens_shifted(e, trade);
+    const int64_t amount = net_tokens_moved(e, trade);
     int64_t *from = &e->tokens[e->rows[trade.piece]], *to = &e->tokens[trade.to];
     wide harm = row_excess_change(e, trade);
     *from -= amount;
     *to += amount;
-    harm += row_excess_change(e, trade_of_mates(e, trade));
+    harm += row_excess_change(e, pair_partner_trade(e, trade));
     *from += amount;
     *to -= amount;
     return harm;
 }
 
-static int64_t targets_shifted(const struct gm_trading *e, struct trade trade)
+static int64_t net_targets_moved(const struct gm_trading *e, struct trade trade)
 {
     return (int64_t)size_of(e, trade.piece)->targets - size_of(e, trade.other)->targets;
 }
@@ -232,14 +233,14 @@ static int64_t unshared_tokens_shifted(const struct gm_trading *e, struct trade 
 static inline bool trade_lowers_load(const struct gm_trading *e, struct trade trade)
 {
     if (e->plan.shape.head > 0)
-        return targets_shifted(e, trade) > 0;
-    return (e->own_max > 0 ? unshared_tokens_shifted(e, trade) : tokens_shifted(e, trade)) > 0;
+        return net_targets_moved(e, trade) > 0;
+    return (e->own_max > 0 ? unshared_tokens_shifted(e, trade) : net_tokens_moved(e, trade)) > 0;
 }
 
-static bool trade_harms_tasks(const struct gm_trading *e, struct trade trade)
+static bool trade_overloads_tasks(const struct gm_trading *e, struct trade trade)
 {
     const uint32_t from = task_of(e, e->rows[trade.piece]), to = task_of(e, trade.to);
-    return excess_change(&e->targets[from], &e->targets[to], targets_shifted(e, trade),
+    return excess_change(&e->targets[from], &e->targets[to], net_targets_moved(e, trade),
                          e->plan.shape.head) > 0 ||
            excess_change(&e->own[from], &e->own[to], unshared_tokens_shifted(e, trade),
                          e->own_max) > 0;
@@ -254,18 +255,18 @@ static inline bool trade_try(struct gm_trading *e, struct trade trade)
         return false;
     const bool mates = e->plan.pieces == 2 && task_of(e, row) != task_of(e, trade.to);
     if ((mates ? pair_row_excess_change(e, trade) : row_excess_change(e, trade)) > 0 ||
-        trade_harms_tasks(e, trade))
+        trade_overloads_tasks(e, trade))
         return false;
     if (mates)
-        trade_make(e, trade_of_mates(e, trade));
-    trade_make(e, trade);
+        trade_apply(e, pair_partner_trade(e, trade));
+    trade_apply(e, trade);
     return true;
 }
 
 /* Tries to move a piece out of an overfull row. Swaps come first, because they keep each step's
    sample count. So do moves of a pair's side within its task, which come next since a random row
    would rarely be in that task. */
-static void piece_trade(struct gm_trading *e, uint32_t piece, uint64_t partners)
+static void piece_relocate_try(struct gm_trading *e, uint32_t piece, uint64_t partners)
 {
     const uint32_t rows = e->plan.shape.rows, first_row = task_of(e, e->rows[piece]) * rows;
     for (uint64_t i = 0; i < partners; i++) {
@@ -283,7 +284,7 @@ static void piece_trade(struct gm_trading *e, uint32_t piece, uint64_t partners)
     }
 }
 
-static wide row_excess(const struct gm_trading *e, uint32_t row)
+static wide row_overload_score(const struct gm_trading *e, uint32_t row)
 {
     const uint32_t task = task_of(e, row);
     return excess_squared(e->tokens[row], e->plan.shape.length) +
@@ -300,15 +301,15 @@ bool gm_trading_swap_until_fit(struct gm_trading *e, uint32_t patience)
         wide sum = 0;
         uint64_t searching = 1;
         for (uint32_t i = 0; i < piece_count(e); i++) {
-            if (row_excess(e, e->rows[i]) > 0) {
-                piece_trade(e, i, partners);
+            if (row_overload_score(e, e->rows[i]) > 0) {
+                piece_relocate_try(e, i, partners);
                 searching++;
             }
         }
         partners =
             gm_u64_min(PARTNERS_MIN + 2 * (uint64_t)piece_count(e) / searching, PARTNERS_MAX);
         for (uint32_t row = 0; row < row_count(e); row++)
-            sum += row_excess(e, row);
+            sum += row_overload_score(e, row);
         if (sum == 0)
             return true;
         if (goal == 0 || sum < goal) {
@@ -321,7 +322,7 @@ bool gm_trading_swap_until_fit(struct gm_trading *e, uint32_t patience)
 
 /* ---- counting ---- */
 
-uint32_t gm_trading_samples_most(struct gm_trading *e)
+uint32_t gm_trading_max_task_samples(struct gm_trading *e)
 {
     uint32_t most = 0;
     memset(e->targets, 0, task_count(e) * sizeof *e->targets);
@@ -330,7 +331,7 @@ uint32_t gm_trading_samples_most(struct gm_trading *e)
     return most;
 }
 
-uint64_t gm_trading_distinct_most(struct gm_trading *e)
+uint64_t gm_trading_max_distinct_tokens(struct gm_trading *e)
 {
     uint64_t most = 0;
     memset(e->targets, 0, task_count(e) * sizeof *e->targets);

@@ -55,8 +55,8 @@ uint64_t gm_deriver_downloaded_bytes(const struct gm_deriver *deriver, const str
 }
 
 /* Reserves store quota for the files downloaded so far, plus `more_bytes`. */
-static enum gm_status files_reserve(struct gm_deriver *deriver, uint64_t more_bytes,
-                                    struct gm_error *err)
+static enum gm_status download_quota_reserve(struct gm_deriver *deriver, uint64_t more_bytes,
+                                             struct gm_error *err)
 {
     const uint64_t size_bytes = gm_tree_bytes(deriver->hub.folder) + more_bytes;
     gm_blob_store_unreserve(deriver->store, deriver->reserved_bytes);
@@ -70,7 +70,7 @@ static enum gm_status files_reserve(struct gm_deriver *deriver, uint64_t more_by
 static void files_quota_update(struct gm_deriver *deriver)
 {
     (void)gm_dir_remove(deriver->hub.folder, NULL); /* This succeeds only if the folder is empty. */
-    if (files_reserve(deriver, 0, NULL) != GM_OK)
+    if (download_quota_reserve(deriver, 0, NULL) != GM_OK)
         gm_tree_remove(deriver->hub.folder);
 }
 
@@ -114,7 +114,7 @@ void gm_deriver_expire(struct gm_deriver *deriver, uint64_t now_ms)
 
 /* Returns the size of the tensors that are still needed. The result grows if one of this model's
    own tensors is evicted. */
-static uint64_t wanted_bytes(const struct derivation *derivation)
+static uint64_t needed_tensor_bytes(const struct derivation *derivation)
 {
     const struct gm_base_manifest *manifest = derivation->manifest;
     uint64_t bytes = 0;
@@ -135,7 +135,7 @@ static bool may_evict(const struct derivation *derivation, bool blobs_fit)
     return derivation->calls->evict != NULL && !(again && blobs_fit);
 }
 
-static enum gm_status room_refuse(uint64_t needed_bytes, struct gm_error *err)
+static enum gm_status disk_space_error(uint64_t needed_bytes, struct gm_error *err)
 {
     char needed[GM_TEXT_SIZE_CHARS];
     return gm_error_set(
@@ -144,11 +144,12 @@ static enum gm_status room_refuse(uint64_t needed_bytes, struct gm_error *err)
         gm_text_from_size(needed, needed_bytes));
 }
 
-static enum gm_status room_make(const struct derivation *derivation, uint64_t download_bytes,
-                                uint64_t room_bytes, struct gm_error *err)
+static enum gm_status disk_space_reclaim(const struct derivation *derivation,
+                                         uint64_t download_bytes, uint64_t room_bytes,
+                                         struct gm_error *err)
 {
     for (bool alone = false;; alone = true) {
-        const uint64_t wanted = wanted_bytes(derivation);
+        const uint64_t wanted = needed_tensor_bytes(derivation);
         const uint64_t blobs_bytes = gm_blob_store_used_bytes(derivation->deriver->store) + wanted;
         if (blobs_bytes + download_bytes <= room_bytes)
             return GM_OK;
@@ -156,7 +157,7 @@ static enum gm_status room_make(const struct derivation *derivation, uint64_t do
             other_downloads_remove(derivation);
         else if (!may_evict(derivation, blobs_bytes <= room_bytes) ||
                  !derivation->calls->evict(derivation->calls->ctx))
-            return room_refuse(download_bytes + wanted, err);
+            return disk_space_error(download_bytes + wanted, err);
     }
 }
 
@@ -167,7 +168,8 @@ static enum gm_status download_size_check(const struct derivation *derivation, u
                                           struct gm_error *err)
 {
     char sizes[2][GM_TEXT_SIZE_CHARS];
-    const uint64_t useful_bytes = gm_u64_min(wanted_bytes(derivation), derivation->useful_bytes);
+    const uint64_t useful_bytes =
+        gm_u64_min(needed_tensor_bytes(derivation), derivation->useful_bytes);
     if (files_bytes <= DOWNLOAD_TIMES_MAX * useful_bytes + DOWNLOAD_SPARE_BYTES)
         return GM_OK;
     return gm_error_set(err, GM_LIMIT, "its files have %s, and only %s of weights are wanted",
@@ -195,12 +197,12 @@ static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct 
     room_bytes -= room_bytes / ROOM_SPARE_PART;
     const uint64_t needed_bytes = files_bytes + gm_base_manifest_bytes(derivation->manifest);
     if (needed_bytes > room_bytes)
-        return room_refuse(needed_bytes, err);
+        return disk_space_error(needed_bytes, err);
     if (calls->evict == NULL)
-        GM_TRY(room_make(derivation, download_bytes, room_bytes, err));
+        GM_TRY(disk_space_reclaim(derivation, download_bytes, room_bytes, err));
     GM_TRY(calls->admit(calls->ctx, download_bytes, derivation->begun_bytes, err));
-    GM_TRY(room_make(derivation, download_bytes, room_bytes, err));
-    return files_reserve(derivation->deriver, download_bytes, err);
+    GM_TRY(disk_space_reclaim(derivation, download_bytes, room_bytes, err));
+    return download_quota_reserve(derivation->deriver, download_bytes, err);
 }
 
 static void download_received(void *ctx, uint64_t size_bytes)
@@ -215,7 +217,7 @@ static bool is_stopped(void *ctx)
     return calls->stopped(calls->ctx);
 }
 
-static void download_waits(void *ctx, const char *why, uint32_t wait_s)
+static void download_wait_report(void *ctx, const char *why, uint32_t wait_s)
 {
     const struct derivation *derivation = ctx;
     char text[GM_ERROR_TEXT_SIZE];
@@ -234,21 +236,22 @@ static enum gm_status files_pull(struct derivation *derivation, char **folder, s
                                        .reuse =
                                            derivation->calls->reuse != NULL ? cache_admit : NULL,
                                        .received = download_received,
-                                       .waits = download_waits,
+                                       .waits = download_wait_report,
                                        .stopped = is_stopped,
                                        .ctx = derivation};
     struct gm_hub_source source = derivation->deriver->hub;
     source.folder = derivation->folder;
-    source.patience_ms = gm_retry_hub_patience_ms(wanted_bytes(derivation));
+    source.patience_ms = gm_retry_hub_timeout_ms(needed_tensor_bytes(derivation));
     source.patience_ms -= gm_u64_min(source.patience_ms, derivation->deriver->waited_ms);
-    return gm_hub_pull_part(&source, &manifest->model,
-                            manifest->is_config ? gm_base_tokenizer_file : NULL, &watch, folder,
-                            err);
+    return gm_hub_pull_file_or_weights(&source, &manifest->model,
+                                       manifest->is_config ? gm_base_tokenizer_file : NULL, &watch,
+                                       folder, err);
 }
 
 /* ---- the conversion ---- */
 
-static enum gm_status band_put(void *ctx, const struct gm_tensor_band *band, struct gm_error *err)
+static enum gm_status band_convert_and_write(void *ctx, const struct gm_tensor_band *band,
+                                             struct gm_error *err)
 {
     struct derivation *derivation = ctx;
     if (is_stopped(derivation))
@@ -269,7 +272,8 @@ static enum gm_status tensor_derive(struct derivation *derivation,
     GM_TRY(gm_base_tensor_open(tensor, files, &derivation->weight, &desc, err));
     GM_TRY(gm_blob_writer_new(store, &derivation->writer, err));
     derivation->dtype = desc.dtype;
-    const enum gm_status status = gm_tensor_bands_visit(&desc, band_put, derivation, err);
+    const enum gm_status status =
+        gm_tensor_bands_visit(&desc, band_convert_and_write, derivation, err);
     if (status != GM_OK) {
         gm_blob_writer_discard(derivation->writer);
         return status;
@@ -300,8 +304,8 @@ static enum gm_status tensors_derive(struct derivation *derivation, const char *
     return status;
 }
 
-static enum gm_status config_keep(const struct derivation *derivation, struct gm_bytes config,
-                                  struct gm_error *err)
+static enum gm_status config_verify_and_store(const struct derivation *derivation,
+                                              struct gm_bytes config, struct gm_error *err)
 {
     const struct gm_base_tensor *wanted = &derivation->manifest->tensors[0];
     struct gm_hash root = gm_blake3(config.data, config.size_bytes);
@@ -322,7 +326,7 @@ static enum gm_status config_derive(const struct derivation *derivation, const c
     enum gm_status status = gm_file_read(path, &tokenizer, err);
     if (status == GM_OK) {
         gm_base_config_make(derivation->manifest, gm_buf_view(&tokenizer), &config);
-        status = config_keep(derivation, gm_buf_view(&config), err);
+        status = config_verify_and_store(derivation, gm_buf_view(&config), err);
     }
     gm_buf_fini(&tokenizer);
     gm_buf_fini(&config);
@@ -339,7 +343,7 @@ enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
                                     .manifest = manifest,
                                     .useful_bytes = useful_bytes};
     char *folder = NULL;
-    if (wanted_bytes(&derivation) == 0)
+    if (needed_tensor_bytes(&derivation) == 0)
         return GM_OK;
     folder_name(deriver, name, derivation.folder);
     derivation.begun_bytes = gm_tree_bytes(derivation.folder);
@@ -362,19 +366,19 @@ enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
 
 /* ---- converting from a buyer's own model cache ---- */
 
-static bool own_is_stopped(void *ctx)
+static bool is_stop_flag_set(void *ctx)
 {
     const atomic_bool *const *stop = ctx;
     return *stop != NULL && atomic_load(*stop);
 }
 
-static bool own_is_wanted(void *ctx, const struct gm_hash *root)
+static bool is_always_wanted(void *ctx, const struct gm_hash *root)
 {
     (void)ctx, (void)root;
     return true;
 }
 
-static enum gm_status own_keep(void *ctx, const struct gm_hash *root, struct gm_error *err)
+static enum gm_status blob_keep_noop(void *ctx, const struct gm_hash *root, struct gm_error *err)
 {
     (void)ctx, (void)root, (void)err;
     return GM_OK;
@@ -383,8 +387,10 @@ static enum gm_status own_keep(void *ctx, const struct gm_hash *root, struct gm_
 void gm_derive_from_cache(struct gm_blob_store *store, const struct gm_base_manifest *manifest,
                           const atomic_bool *stop)
 {
-    const struct gm_derive_calls calls = {
-        .ctx = &stop, .stopped = own_is_stopped, .wanted = own_is_wanted, .keep = own_keep};
+    const struct gm_derive_calls calls = {.ctx = &stop,
+                                          .stopped = is_stop_flag_set,
+                                          .wanted = is_always_wanted,
+                                          .keep = blob_keep_noop};
     struct gm_deriver deriver = {.store = store};
     struct derivation derivation = {.deriver = &deriver, .calls = &calls, .manifest = manifest};
     char name[sizeof manifest->model], *folder;

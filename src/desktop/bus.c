@@ -17,18 +17,20 @@
 enum { GNOME_SUSPEND = 4, GNOME_IDLE = 8, KDE_CHANGE_SCREEN_SETTINGS = 4 };
 
 /* Reads the one value of a call's reply, and frees the reply. */
-static bool reply_take(int result, void **reply, const char *type, void *out)
+static bool reply_read_and_free(int result, void **reply, const char *type, void *out)
 {
-    const bool whole = result >= 0 && gm_sdbus()->sd_bus_message_read(*reply, type, out) > 0;
+    const bool whole =
+        result >= 0 && gm_sdbus_functions_get()->sd_bus_message_read(*reply, type, out) > 0;
     gm_sdbus_message_free(reply);
     return whole;
 }
 
-static enum gm_status mutter_read(void *bus, uint64_t *quiet_ms)
+static enum gm_status mutter_idle_time_read(void *bus, uint64_t *quiet_ms)
 {
     void *reply = NULL;
-    const int result = gm_sdbus()->sd_bus_call_method(bus, MUTTER, "GetIdletime", NULL, &reply, "");
-    if (reply_take(result, &reply, "t", quiet_ms))
+    const int result =
+        gm_sdbus_functions_get()->sd_bus_call_method(bus, MUTTER, "GetIdletime", NULL, &reply, "");
+    if (reply_read_and_free(result, &reply, "t", quiet_ms))
         return GM_OK;
     return result == -ETIMEDOUT ? GM_BUSY : GM_UNAVAILABLE;
 }
@@ -42,9 +44,9 @@ bool gm_desktop_mutter_open(struct gm_desktop_source *out)
 {
     uint64_t quiet_ms;
     void *bus = gm_sdbus_session_open();
-    if (bus != NULL && mutter_read(bus, &quiet_ms) == GM_UNAVAILABLE)
+    if (bus != NULL && mutter_idle_time_read(bus, &quiet_ms) == GM_UNAVAILABLE)
         gm_sdbus_close(&bus);
-    *out = (struct gm_desktop_source){"Mutter", bus, mutter_read, mutter_close};
+    *out = (struct gm_desktop_source){"Mutter", bus, mutter_idle_time_read, mutter_close};
     return bus != NULL;
 }
 
@@ -52,7 +54,7 @@ bool gm_desktop_mutter_open(struct gm_desktop_source *out)
 static bool bus_is_ready(void **bus, void *(*open_with)(void))
 {
     int handled = 0;
-    while (*bus != NULL && (handled = gm_sdbus()->sd_bus_process(*bus, NULL)) > 0)
+    while (*bus != NULL && (handled = gm_sdbus_functions_get()->sd_bus_process(*bus, NULL)) > 0)
         continue;
     if (handled < 0)
         gm_sdbus_close(bus);
@@ -66,9 +68,9 @@ static bool is_inhibited(void *bus, const char *service, const char *object, con
 {
     void *reply = NULL;
     int inhibited = 0;
-    const int result = gm_sdbus()->sd_bus_call_method(bus, service, object, interface, method, NULL,
-                                                      &reply, "u", what);
-    return reply_take(result, &reply, "b", &inhibited) && inhibited != 0;
+    const int result = gm_sdbus_functions_get()->sd_bus_call_method(
+        bus, service, object, interface, method, NULL, &reply, "u", what);
+    return reply_read_and_free(result, &reply, "b", &inhibited) && inhibited != 0;
 }
 
 bool gm_desktop_screen_is_kept_on(struct gm_desktop_buses *buses)
@@ -80,7 +82,7 @@ bool gm_desktop_screen_is_kept_on(struct gm_desktop_buses *buses)
 
 static bool worker_blocks_sleep(void *bus)
 {
-    const struct gm_sdbus *sd = gm_sdbus();
+    const struct gm_sdbus *sd = gm_sdbus_functions_get();
     void *reply = NULL;
     const char *what, *who, *why, *mode;
     uint32_t user, process;
@@ -101,14 +103,14 @@ void gm_desktop_sleep_lock_relay(struct gm_desktop_buses *buses)
     void *reply = NULL;
     if (!bus_is_ready(&buses->session, gm_sdbus_session_open))
         return;
-    const struct gm_sdbus *sd = gm_sdbus();
+    const struct gm_sdbus *sd = gm_sdbus_functions_get();
     const bool blocks =
         bus_is_ready(&buses->system, gm_sdbus_system_open) && worker_blocks_sleep(buses->system);
     if (blocks && buses->cookie == 0) {
         const int result = sd->sd_bus_call_method(
             buses->session, GNOME, "Inhibit", NULL, &reply, "susu", "gradmill", (uint32_t)0,
             "A training task is running", (uint32_t)GNOME_SUSPEND);
-        (void)reply_take(result, &reply, "u", &buses->cookie);
+        (void)reply_read_and_free(result, &reply, "u", &buses->cookie);
     } else if (!blocks && buses->cookie != 0) {
         (void)sd->sd_bus_call_method(buses->session, GNOME, "Uninhibit", NULL, NULL, "u",
                                      buses->cookie);

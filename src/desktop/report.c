@@ -37,7 +37,7 @@ static bool source_open(struct gm_desktop_source *out)
 
 /* Returns whether another reporter holds this session's lock file in XDG_RUNTIME_DIR. A session
    without that folder may get a second reporter, which does no harm. */
-static bool session_is_taken(struct gm_file **lock)
+static bool session_is_locked(struct gm_file **lock)
 {
     char path[GM_PATH_MAX];
     const char *folder = env_or_empty("XDG_RUNTIME_DIR"),
@@ -58,7 +58,7 @@ static void leftovers_remove(void)
     for (size_t i = 0; i < paths.count; i++) {
         struct gm_idle_report report;
         struct gm_poster poster;
-        if (gm_posted_read(paths.names[i], &report, sizeof report, &poster) && poster.is_us &&
+        if (gm_posted_file_read(paths.names[i], &report, sizeof report, &poster) && poster.is_us &&
             !gm_idle_is_fresh(report.written_unix_s, gm_clock_unix_s()))
             gm_path_discard(paths.names[i]);
     }
@@ -118,8 +118,8 @@ static void reports_post(const struct gm_desktop_source *source, const atomic_bo
     gm_desktop_buses_close(&buses);
 }
 
-enum gm_status gm_desktop_report(const atomic_bool *stop, const struct gm_log *log,
-                                 struct gm_error *err)
+enum gm_status gm_desktop_idle_reporter_run(const atomic_bool *stop, const struct gm_log *log,
+                                            struct gm_error *err)
 {
     struct gm_desktop_source source;
     struct gm_file *lock = NULL;
@@ -127,7 +127,7 @@ enum gm_status gm_desktop_report(const atomic_bool *stop, const struct gm_log *l
         return gm_error_set(err, GM_UNAVAILABLE,
                             "no desktop here tells its idle time: that needs X11, GNOME, or a "
                             "Wayland compositor with ext-idle-notify-v1");
-    if (!session_is_taken(&lock)) {
+    if (!session_is_locked(&lock)) {
         gm_log(log, GM_LOG_INFO, "reports the idle time of %s to this machine's workers",
                source.name);
         leftovers_remove();

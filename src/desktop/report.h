@@ -14,7 +14,7 @@
 
 /* Reports the idle time until *stop is set or the desktop session ends. Returns GM_OK at once if
    the session already has a reporter, and GM_UNAVAILABLE if no desktop provides an idle time. */
-enum gm_status gm_desktop_report(const atomic_bool *stop, const struct gm_log *log,
-                                 struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_desktop_idle_reporter_run(const atomic_bool *stop, const struct gm_log *log,
+                                            struct gm_error *err) GM_MUST_USE;
 
 #endif

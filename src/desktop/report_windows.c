@@ -1,7 +1,7 @@
 #include "desktop/report.h"
 
-enum gm_status gm_desktop_report(const atomic_bool *stop, const struct gm_log *log,
-                                 struct gm_error *err)
+enum gm_status gm_desktop_idle_reporter_run(const atomic_bool *stop, const struct gm_log *log,
+                                            struct gm_error *err)
 {
     (void)stop, (void)log;
     return gm_error_set(err, GM_USAGE,

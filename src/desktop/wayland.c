@@ -101,7 +101,7 @@ static void seat_watch(struct wayland *wayland, struct seat *seat)
 }
 
 /* The round trip delivers pending idle events, and proves that the compositor still runs. */
-static enum gm_status wayland_read(void *state, uint64_t *quiet_ms)
+static enum gm_status wayland_idle_time_read(void *state, uint64_t *quiet_ms)
 {
     struct wayland *wayland = state;
     if (wl.roundtrip(wayland->display) < 0)
@@ -168,6 +168,6 @@ bool gm_desktop_wayland_open(struct gm_desktop_source *out)
         wayland_close(wayland);
         return false;
     }
-    *out = (struct gm_desktop_source){"Wayland", wayland, wayland_read, wayland_close};
+    *out = (struct gm_desktop_source){"Wayland", wayland, wayland_idle_time_read, wayland_close};
     return true;
 }

@@ -52,7 +52,7 @@ static bool has_extension(void *connection, struct extension *extension)
     return reply != NULL && reply[PRESENT_BYTE] != 0;
 }
 
-static enum gm_status x11_read(void *connection, uint64_t *quiet_ms)
+static enum gm_status x11_idle_time_read(void *connection, uint64_t *quiet_ms)
 {
     if (xcb.has_error(connection) != 0)
         return GM_UNAVAILABLE;
@@ -90,6 +90,6 @@ bool gm_desktop_x11_open(struct gm_desktop_source *out)
         xcb.disconnect(connection);
         return false;
     }
-    *out = (struct gm_desktop_source){"X11", connection, x11_read, xcb.disconnect};
+    *out = (struct gm_desktop_source){"X11", connection, x11_idle_time_read, xcb.disconnect};
     return true;
 }

@@ -31,28 +31,28 @@ struct choice {
     bool fallback;      /* "all" found no GPU to train on, so a named device replaces its choice. */
 };
 
-static void note_log(void *call, const char *text)
+static void info_message_log(void *call, const char *text)
 {
     gm_call_log(call, GM_LOG_INFO, "%s", text);
 }
 
 struct gm_device_notes gm_call_device_notes(struct gm_call *call)
 {
-    return (struct gm_device_notes){note_log, call};
+    return (struct gm_device_notes){info_message_log, call};
 }
 
-static void notice_log(void *call, const char *text)
+static void notice_event_emit(void *call, const char *text)
 {
-    gm_call_event(call, json_pack("{s:s, s:s, s:b, s:o}", "event", "log", "level", "info", "notice",
-                                  1, "text", gm_json_text(text, strlen(text))));
+    gm_call_event_emit(call, json_pack("{s:s, s:s, s:b, s:o}", "event", "log", "level", "info",
+                                       "notice", 1, "text", gm_json_text(text, strlen(text))));
 }
 
 struct gm_device_notes gm_call_device_notices(struct gm_call *call)
 {
-    return (struct gm_device_notes){notice_log, call};
+    return (struct gm_device_notes){notice_event_emit, call};
 }
 
-void gm_device_note(struct gm_device_notes notes, const char *format, ...)
+void gm_device_message_log(struct gm_device_notes notes, const char *format, ...)
 {
     char text[NOTE_CHARS];
     va_list arguments;
@@ -62,22 +62,22 @@ void gm_device_note(struct gm_device_notes notes, const char *format, ...)
     notes.tell(notes.ctx, text);
 }
 
-static struct gm_device_notes notices_of(struct gm_device_notes notes)
+static struct gm_device_notes notice_logger_from(struct gm_device_notes notes)
 {
-    return notes.tell == note_log ? gm_call_device_notices(notes.ctx) : notes;
+    return notes.tell == info_message_log ? gm_call_device_notices(notes.ctx) : notes;
 }
 
 void gm_device_missing_gpu_warn(struct gm_device_notes notes, const struct gm_device_list *list)
 {
     struct gm_error why;
     if (gm_gpu_is_missing("", list, &why))
-        gm_device_note(notices_of(notes), "%s", why.text);
+        gm_device_message_log(notice_logger_from(notes), "%s", why.text);
 }
 
 /* ---- selecting devices ---- */
 
-static enum gm_status choice_add(struct choice *choice, const struct gm_device_info *info,
-                                 bool by_backend, struct gm_error *err)
+static enum gm_status choice_add_device(struct choice *choice, const struct gm_device_info *info,
+                                        bool by_backend, struct gm_error *err)
 {
     char label[GM_DEVICE_LABEL_CHARS];
     for (uint32_t i = 0; i < choice->count; i++) {
@@ -94,13 +94,13 @@ static enum gm_status choice_add(struct choice *choice, const struct gm_device_i
 static enum gm_status choice_add_optional(struct choice *choice, const struct gm_device_info *info,
                                           struct gm_error *err)
 {
-    GM_TRY(choice_add(choice, info, false, err));
+    GM_TRY(choice_add_device(choice, info, false, err));
     choice->optional[choice->count - 1] = true;
     return GM_OK;
 }
 
 /* Returns whether `name` begins with a backend, as in "cuda", "cuda:1" or "opencl:GPU-8f1f...". */
-static bool names_backend(const char *name)
+static bool starts_with_backend(const char *name)
 {
     char backend[NAME_CHARS];
     (void)snprintf(backend, sizeof backend, "%.*s", (int)strcspn(name, ":"), name);
@@ -120,7 +120,7 @@ static enum gm_status choice_add_name(struct choice *choice, const char *name, s
     if (choice->fallback)
         choice->count = 0;
     choice->fallback = false;
-    return choice_add(choice, info, names_backend(name), err);
+    return choice_add_device(choice, info, starts_with_backend(name), err);
 }
 
 static enum gm_status choice_add_all(struct choice *choice, struct gm_error *err)
@@ -186,8 +186,8 @@ static enum gm_status choice_add_names(struct choice *choice, const char *names,
 }
 
 /* Selects the devices of the --device flags, in order, or else those that the environment names. */
-static enum gm_status choice_read(const struct gm_args *args, struct choice *choice,
-                                  struct gm_error *err)
+static enum gm_status devices_select_from_args(const struct gm_args *args, struct choice *choice,
+                                               struct gm_error *err)
 {
     const char *backend = gm_args_value(args, "--backend");
     const char *device = gm_args_value(args, "--device");
@@ -223,9 +223,9 @@ static void memory_limit_clamp(const struct choice *choice, const char *option, 
     char limit[GM_TEXT_SIZE_CHARS], has[GM_TEXT_SIZE_CHARS];
     if (choice->training || has_bytes == 0 || *limit_bytes <= has_bytes)
         return;
-    gm_device_note(choice->notes, "%s allows %s, but %s has only %s, so that is the limit", option,
-                   gm_text_from_size(limit, *limit_bytes), owner,
-                   gm_text_from_size(has, has_bytes));
+    gm_device_message_log(choice->notes, "%s allows %s, but %s has only %s, so that is the limit",
+                          option, gm_text_from_size(limit, *limit_bytes), owner,
+                          gm_text_from_size(has, has_bytes));
     *limit_bytes = has_bytes;
 }
 
@@ -316,8 +316,8 @@ static void device_announce(const struct gm_args *args, const struct choice *cho
         return;
     device->ops->info(device, &info);
     gm_device_label(label, &choice->list, choice->infos[index]);
-    gm_device_note(choice->notes, "on %s, %s%s%s", label, info.name,
-                   device->reason[0] != '\0' ? "; not for " : "", device->reason);
+    gm_device_message_log(choice->notes, "on %s, %s%s%s", label, info.name,
+                          device->reason[0] != '\0' ? "; not for " : "", device->reason);
 }
 
 /* Opens a device through its preferred backend. If that fails and the user did not name the
@@ -333,8 +333,9 @@ static enum gm_status device_open(struct choice *choice, uint32_t index,
     GM_TRY(
         gm_device_open_hardware(&choice->list, &choice->infos[index], options, out, &passed, err));
     if (passed.text[0] != '\0')
-        gm_device_note(choice->notes, "%s is used in place of another backend: %s",
-                       gm_device_label(label, &choice->list, choice->infos[index]), passed.text);
+        gm_device_message_log(choice->notes, "%s is used in place of another backend: %s",
+                              gm_device_label(label, &choice->list, choice->infos[index]),
+                              passed.text);
     return GM_OK;
 }
 
@@ -345,8 +346,8 @@ static bool supports_profile(const struct gm_device *device, enum gm_profile pro
 }
 
 /* Lists the devices of the choice in `out`, all of them still closed. */
-static enum gm_status choice_list(const struct gm_args *args, const struct choice *choice,
-                                  struct gm_devices *out, struct gm_error *err)
+static enum gm_status chosen_devices_list(const struct gm_args *args, const struct choice *choice,
+                                          struct gm_devices *out, struct gm_error *err)
 {
     GM_TRY(limits_read(args, choice, &out->limits, err));
     (void)snprintf(out->reserve, sizeof out->reserve, "%s",
@@ -386,7 +387,7 @@ static enum gm_status device_start(const struct gm_args *args, struct choice *ch
     return GM_OK;
 }
 
-static void failure_keep(struct gm_devices *devices, uint32_t index, const char *text)
+static void device_failure_record(struct gm_devices *devices, uint32_t index, const char *text)
 {
     (void)snprintf(devices->failures[index], sizeof *devices->failures, "%.*s",
                    GM_DEVICE_FAILURE_CHARS - 1, text);
@@ -415,10 +416,10 @@ static bool may_be_left_out(const struct choice *choice, uint32_t index, enum gm
 }
 
 /* Opens the selected devices. `out` is empty after a failure, and may be empty after success. */
-static enum gm_status choice_open(const struct gm_args *args, struct choice *choice,
-                                  struct gm_devices *out, struct gm_error *err)
+static enum gm_status chosen_devices_open(const struct gm_args *args, struct choice *choice,
+                                          struct gm_devices *out, struct gm_error *err)
 {
-    GM_TRY(choice_list(args, choice, out, err));
+    GM_TRY(chosen_devices_list(args, choice, out, err));
     choice->ram_bytes = gm_room_ram_free_bytes();
     for (uint32_t i = 0; i < choice->count; i++) {
         struct gm_error why;
@@ -432,9 +433,9 @@ static enum gm_status choice_open(const struct gm_args *args, struct choice *cho
             gm_devices_close(out);
             return status;
         }
-        failure_keep(out, i, why.text);
-        gm_device_note(notices_of(choice->notes), "%s is left out%s: %s", out->labels[i],
-                       choice->patient ? " for now" : "", why.text);
+        device_failure_record(out, i, why.text);
+        gm_device_message_log(notice_logger_from(choice->notes), "%s is left out%s: %s",
+                              out->labels[i], choice->patient ? " for now" : "", why.text);
     }
     for (uint32_t i = out->count; i-- > 0 && !choice->patient;) {
         if (out->devices[i] == NULL)
@@ -456,8 +457,8 @@ enum gm_status gm_devices_open_for_training(const struct gm_args *args,
 {
     struct choice choice = {.notes = notes, .training = true, .profile = profile};
     out->count = 0;
-    GM_TRY(choice_read(args, &choice, err));
-    GM_TRY(choice_open(args, &choice, out, err));
+    GM_TRY(devices_select_from_args(args, &choice, err));
+    GM_TRY(chosen_devices_open(args, &choice, out, err));
     if (out->count > 0)
         return GM_OK;
     if (!choice.all)
@@ -466,7 +467,7 @@ enum gm_status gm_devices_open_for_training(const struct gm_args *args,
         return gm_error_set(err, GM_UNSUPPORTED, "--device all: no device can run the job");
     choice.count = 0;
     GM_TRY(choice_add_name(&choice, "cpu", err));
-    return choice_open(args, &choice, out, err);
+    return chosen_devices_open(args, &choice, out, err);
 }
 
 enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device_notes notes,
@@ -474,21 +475,21 @@ enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device
 {
     struct choice choice = {.notes = notes, .offered = true};
     out->count = 0;
-    GM_TRY(choice_read(args, &choice, err));
-    GM_TRY(choice_open(args, &choice, out, err));
+    GM_TRY(devices_select_from_args(args, &choice, err));
+    GM_TRY(chosen_devices_open(args, &choice, out, err));
     return out->count > 0 ? GM_OK : no_device_error(out, err);
 }
 
-static void note_drop(void *ctx, const char *text)
+static void message_discard(void *ctx, const char *text)
 {
     (void)ctx, (void)text;
 }
 
 enum gm_status gm_devices_check(const struct gm_args *args, uint32_t *count, struct gm_error *err)
 {
-    struct choice choice = {.notes = {note_drop, NULL}};
+    struct choice choice = {.notes = {message_discard, NULL}};
     struct gm_room_limits limits;
-    GM_TRY(choice_read(args, &choice, err));
+    GM_TRY(devices_select_from_args(args, &choice, err));
     *count = choice.count;
     return limits_read(args, &choice, &limits, err);
 }
@@ -498,8 +499,8 @@ enum gm_status gm_devices_open_for_worker(const struct gm_args *args, struct gm_
 {
     struct choice choice = {.notes = notes, .patient = true, .offered = true};
     out->count = 0;
-    GM_TRY(choice_read(args, &choice, err));
-    return choice_open(args, &choice, out, err);
+    GM_TRY(devices_select_from_args(args, &choice, err));
+    return chosen_devices_open(args, &choice, out, err);
 }
 
 enum gm_status gm_devices_open_one(const struct gm_args *args, struct gm_device_notes notes,
@@ -511,7 +512,7 @@ enum gm_status gm_devices_open_one(const struct gm_args *args, struct gm_device_
         .notes = notes, .list = *list, .count = 1, .by_backend = {true}, .unnamed = true};
     choice.infos[0] = &choice.list.devices[info - list->devices];
     out->count = 0;
-    return choice_open(args, &choice, out, err);
+    return chosen_devices_open(args, &choice, out, err);
 }
 
 void gm_devices_release(struct gm_devices *devices, uint32_t index)
@@ -531,7 +532,7 @@ enum gm_status gm_devices_reopen(struct gm_devices *devices, uint32_t index, str
     if (status == GM_OK)
         status =
             gm_device_open_info(&devices->infos[index], &devices->options[index], &device, &why);
-    failure_keep(devices, index, status == GM_OK ? "" : why.text);
+    device_failure_record(devices, index, status == GM_OK ? "" : why.text);
     if (status != GM_OK)
         return gm_error_set(err, status, "%s", why.text);
     devices->devices[index] = device;
@@ -548,8 +549,8 @@ enum gm_status gm_devices_drop_failed(struct gm_devices *devices, struct gm_devi
             i++;
             continue;
         }
-        gm_device_note(notes, "%s is left out, because it has failed its start-up test",
-                       devices->labels[i]);
+        gm_device_message_log(notes, "%s is left out, because it has failed its start-up test",
+                              devices->labels[i]);
         device_remove(devices, i);
     }
     return devices->count > 0
@@ -571,11 +572,11 @@ enum gm_status gm_device_from_args(const struct gm_args *args, struct gm_device_
 {
     struct choice choice = {.notes = notes};
     struct gm_devices one = {0};
-    GM_TRY(choice_read(args, &choice, err));
+    GM_TRY(devices_select_from_args(args, &choice, err));
     /* "gpus" is accepted as one device if only one of several GPUs opens. */
     uint32_t count = choice.count;
     if (count == 1 || choice.optional[count - 1]) {
-        GM_TRY(choice_open(args, &choice, &one, err));
+        GM_TRY(chosen_devices_open(args, &choice, &one, err));
         count = one.count;
     }
     if (count == 0)

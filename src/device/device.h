@@ -43,7 +43,7 @@ struct gm_device_notes {
     void *ctx;
 };
 
-void gm_device_note(struct gm_device_notes notes, const char *format, ...) GM_PRINTF(2, 3);
+void gm_device_message_log(struct gm_device_notes notes, const char *format, ...) GM_PRINTF(2, 3);
 /* Tells the user why a GPU of this machine is missing from `list`, if one is. `list` holds the
    devices of all backends. */
 void gm_device_missing_gpu_warn(struct gm_device_notes notes, const struct gm_device_list *list);

@@ -55,9 +55,9 @@ static uint32_t gpus_find(struct gm_device_notes notes, struct gm_device_list *l
 }
 
 /* Tells the user that a GPU stays unused. A GPU that two backends offer is mentioned only once. */
-static void idle_note(struct gm_device_notes notes, const struct gm_device_list *list,
-                      const struct gm_device_info *const *gpus, uint32_t index,
-                      struct gm_gpu_idle idle)
+static void unused_gpu_report(struct gm_device_notes notes, const struct gm_device_list *list,
+                              const struct gm_device_info *const *gpus, uint32_t index,
+                              struct gm_gpu_idle idle)
 {
     char label[GM_DEVICE_LABEL_CHARS];
     for (uint32_t i = 0; i < index; i++) {
@@ -65,9 +65,9 @@ static void idle_note(struct gm_device_notes notes, const struct gm_device_list 
             return;
     }
     gm_device_label(label, list, gpus[index]);
-    gm_device_note(notes, "%s, %s, stays idle: %s--device %s %s it (%s)", label, gpus[index]->name,
-                   idle.command != NULL ? idle.command : "", label, idle.lends ? "lends" : "uses",
-                   idle.why);
+    gm_device_message_log(notes, "%s, %s, stays idle: %s--device %s %s it (%s)", label,
+                          gpus[index]->name, idle.command != NULL ? idle.command : "", label,
+                          idle.lends ? "lends" : "uses", idle.why);
 }
 
 /* Returns whether a failure may be the GPU's fault. Other failures are caused by the job or the
@@ -78,9 +78,10 @@ static bool is_device_failure(enum gm_status status)
            status == GM_UNSUPPORTED || status == GM_INTERNAL;
 }
 
-static enum gm_status gpu_try(const struct gm_args *args, struct gm_device_notes notes,
-                              const struct gm_device_list *list, const struct gm_device_info *info,
-                              struct gm_devices *out, struct gm_error *err)
+static enum gm_status gpu_open_if_suitable(const struct gm_args *args, struct gm_device_notes notes,
+                                           const struct gm_device_list *list,
+                                           const struct gm_device_info *info,
+                                           struct gm_devices *out, struct gm_error *err)
 {
     if (info->speed_rank == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "an integrated GPU is seldom faster than the CPU");
@@ -109,7 +110,7 @@ enum gm_status gm_gpu_choose(const struct gm_args *args, struct gm_device_notes 
     for (uint32_t i = 0; i < count; i++) {
         char label[GM_DEVICE_LABEL_CHARS];
         struct gm_error why;
-        enum gm_status status = gpu_try(args, notes, &list, gpus[i], out, &why);
+        enum gm_status status = gpu_open_if_suitable(args, notes, &list, gpus[i], out, &why);
         const bool tried = status == GM_OK;
         if (tried)
             status = trial(ctx, out, &why);
@@ -119,19 +120,21 @@ enum gm_status gm_gpu_choose(const struct gm_args *args, struct gm_device_notes 
             const bool slowed = gpu->native != gpu->cores ||
                                 strstr(gpu->reason, gm_profile_name(GM_PROFILE_INT8)) != NULL;
             const char *reason = slowed ? gpu->reason : "";
-            gm_device_note(notes, "on %s, %s (--device cpu takes the CPU instead)%s%s", label,
-                           gpus[i]->name, reason[0] != '\0' ? "; not for " : "", reason);
+            gm_device_message_log(notes, "on %s, %s (--device cpu takes the CPU instead)%s%s",
+                                  label, gpus[i]->name, reason[0] != '\0' ? "; not for " : "",
+                                  reason);
             for (uint32_t other = i + 1; other < count; other++)
-                idle_note(notes, &list, gpus, other,
-                          (struct gm_gpu_idle){
-                              .why = "the default is one GPU; train --device gpus uses all"});
+                unused_gpu_report(
+                    notes, &list, gpus, other,
+                    (struct gm_gpu_idle){
+                        .why = "the default is one GPU; train --device gpus uses all"});
             return GM_OK;
         }
         gm_devices_close(out);
         if (status == GM_CANCELLED || (tried && !is_device_failure(status)))
             return gm_error_set(err, status, "%s", why.text);
-        gm_device_note(notes, "%s, %s, is not used: %s%s", label, gpus[i]->name, why.text,
-                       i + 1 == count ? "; the CPU takes its place" : "");
+        gm_device_message_log(notes, "%s, %s, is not used: %s%s", label, gpus[i]->name, why.text,
+                              i + 1 == count ? "; the CPU takes its place" : "");
     }
     return GM_OK;
 }
@@ -145,7 +148,7 @@ void gm_gpu_idle_tell(const struct gm_args *args, struct gm_device_notes notes,
         return;
     const uint32_t count = gpus_find(notes, &list, gpus);
     for (uint32_t i = 0; i < count; i++)
-        idle_note(notes, &list, gpus, i, idle);
+        unused_gpu_report(notes, &list, gpus, i, idle);
 }
 
 static bool device_can_open(const struct gm_device_list *list, const struct gm_device_info *info,
@@ -155,7 +158,8 @@ static bool device_can_open(const struct gm_device_list *list, const struct gm_d
     struct gm_device *device;
     struct gm_error why;
     if (gm_device_open_untested(info, &(struct gm_device_options){0}, &device, &why) != GM_OK) {
-        gm_device_note(notes, "%s is left out: %s", gm_device_label(label, list, info), why.text);
+        gm_device_message_log(notes, "%s is left out: %s", gm_device_label(label, list, info),
+                              why.text);
         return false;
     }
     device->ops->close(device);
@@ -193,8 +197,9 @@ static uint64_t pinnable_bytes(struct gm_device *device, uint64_t size_bytes)
     return sum;
 }
 
-enum gm_status gm_gpu_pinning_try(struct gm_devices *devices, uint32_t index, uint64_t size_bytes,
-                                  struct gm_device_notes notes, bool *lowered, struct gm_error *err)
+enum gm_status gm_gpu_pinned_memory_probe(struct gm_devices *devices, uint32_t index,
+                                          uint64_t size_bytes, struct gm_device_notes notes,
+                                          bool *lowered, struct gm_error *err)
 {
     char text[GM_TEXT_SIZE_CHARS];
     if (devices->devices[index] == NULL)
@@ -204,8 +209,8 @@ enum gm_status gm_gpu_pinning_try(struct gm_devices *devices, uint32_t index, ui
     const uint64_t pinned_bytes = pinnable_bytes(devices->devices[index], size_bytes);
     if (pinned_bytes == size_bytes)
         return GM_OK;
-    gm_device_note(notes, "%s can pin only %s of host memory", devices->labels[index],
-                   gm_text_from_size(text, pinned_bytes));
+    gm_device_message_log(notes, "%s can pin only %s of host memory", devices->labels[index],
+                          gm_text_from_size(text, pinned_bytes));
     devices->caps[index].host_memory_bytes = pinned_bytes;
     *lowered = true;
     return gm_devices_reopen(devices, index, err);

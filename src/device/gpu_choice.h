@@ -39,8 +39,8 @@ bool gm_gpu_group_add(const struct gm_device_list *list, const char *name,
 /* Tests whether device `index` can pin `size_bytes` of host memory. If it can pin only less, as
    under WSL2, it is reopened with that amount as its limit, `notes` is told, and *lowered is
    set. */
-enum gm_status gm_gpu_pinning_try(struct gm_devices *devices, uint32_t index, uint64_t size_bytes,
-                                  struct gm_device_notes notes, bool *lowered,
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_gpu_pinned_memory_probe(struct gm_devices *devices, uint32_t index,
+                                          uint64_t size_bytes, struct gm_device_notes notes,
+                                          bool *lowered, struct gm_error *err) GM_MUST_USE;
 
 #endif

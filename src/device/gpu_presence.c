@@ -82,7 +82,7 @@ static bool nvidia_is_missing(const char *root, struct gm_error *why)
     return path_exists(root, NVIDIA_NODES) || pci_has_gpu(root, PCI_NVIDIA);
 }
 
-static bool other_is_missing(const char *root, struct gm_error *why)
+static bool opencl_driver_is_missing(const char *root, struct gm_error *why)
 {
     if (getenv("OCL_ICD_VENDORS") != NULL)
         return false;
@@ -102,5 +102,6 @@ bool gm_gpu_is_missing(const char *root, const struct gm_device_list *list, stru
         has_gpu |= !gm_device_is_processor(&list->devices[i]);
     }
     /* If some GPU works, an AMD or Intel GPU is not reported, since it is usually integrated. */
-    return (!has_cuda && nvidia_is_missing(root, why)) || (!has_gpu && other_is_missing(root, why));
+    return (!has_cuda && nvidia_is_missing(root, why)) ||
+           (!has_gpu && opencl_driver_is_missing(root, why));
 }

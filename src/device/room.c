@@ -42,8 +42,8 @@ uint64_t gm_room_ram_usable_bytes(uint64_t ram_bytes, uint32_t gpu_count)
 
 /* Returns the share of each device that computes in RAM. These devices split equally what is left
    after the process's overhead and the pinned memory. */
-static uint64_t ram_part_bytes(const struct gm_device_info *const *devices, uint32_t count,
-                               uint64_t ram_bytes, uint64_t pinned_bytes)
+static uint64_t device_ram_share_bytes(const struct gm_device_info *const *devices, uint32_t count,
+                                       uint64_t ram_bytes, uint64_t pinned_bytes)
 {
     uint32_t gpu_count = 0, sharer_count = 0;
     bool pins = false;
@@ -61,7 +61,8 @@ static uint64_t ram_part_bytes(const struct gm_device_info *const *devices, uint
 
 /* Returns whether the device is limited to its share of the available RAM. An integrated CUDA
    device always is, because its driver hangs the machine rather than refuse memory. */
-static bool takes_ram_part(const struct gm_device_info *device, const struct gm_room_limits *limits)
+static bool is_limited_to_ram_share(const struct gm_device_info *device,
+                                    const struct gm_room_limits *limits)
 {
     if (!gm_room_device_uses_ram(device))
         return false;
@@ -89,10 +90,10 @@ bool gm_room_share_compute(const struct gm_device_info *const *devices, uint32_t
             gm_device_host_memory_default(devices, count, is_free.ram_bytes, reserve_bytes);
     *out = gm_device_share(devices, count, index, &all);
     const uint64_t given_bytes = out->memory_bytes_max;
-    if (takes_ram_part(device, limits)) {
-        const uint64_t part_bytes =
-            ram_part_bytes(devices, count, saturating_subtract(is_free.ram_bytes, reserve_bytes),
-                           all.host_memory_bytes);
+    if (is_limited_to_ram_share(device, limits)) {
+        const uint64_t part_bytes = device_ram_share_bytes(
+            devices, count, saturating_subtract(is_free.ram_bytes, reserve_bytes),
+            all.host_memory_bytes);
         /* The firmware may have set aside more for an integrated GPU than the system has left. */
         const uint64_t own_bytes =
             saturating_subtract(gm_device_usable_bytes(is_free.own_bytes), reserve_bytes);

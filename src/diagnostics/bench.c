@@ -58,7 +58,7 @@ static enum gm_status output_path_check(const char *path, struct gm_error *err)
     return status;
 }
 
-static enum gm_status sustain_read(struct bench *bench, struct gm_error *err)
+static enum gm_status sustain_option_read(struct bench *bench, struct gm_error *err)
 {
     bench->options.sustain_ms = bench->options.quick ? SUSTAIN_QUICK_MS : SUSTAIN_MS;
     if (!gm_args_has(bench->args, "--sustain"))
@@ -71,7 +71,7 @@ static enum gm_status sustain_read(struct bench *bench, struct gm_error *err)
 }
 
 /* Checks the options that --prove needs, so that a mistake fails before minutes of measuring. */
-static enum gm_status prove_check(const struct gm_args *args, struct gm_error *err)
+static enum gm_status prove_options_check(const struct gm_args *args, struct gm_error *err)
 {
     if (!gm_market_named(args))
         return gm_error_set(err, GM_USAGE,
@@ -96,11 +96,11 @@ static enum gm_status options_read(struct bench *bench, struct gm_error *err)
     bench->compare = gm_args_value(args, "--compare");
     bench->options.quick = gm_args_has(args, "--quick");
     bench->options.sys = "/sys";
-    GM_TRY(sustain_read(bench, err));
+    GM_TRY(sustain_option_read(bench, err));
     if (gm_args_has(args, "--show") && bench->out != NULL)
         return gm_error_set(err, GM_USAGE, "--show measures nothing: there is nothing for --out");
     if (gm_args_has(args, "--prove"))
-        GM_TRY(prove_check(args, err));
+        GM_TRY(prove_options_check(args, err));
     if (bench->out != NULL && key == NULL)
         return gm_error_set(err, GM_USAGE,
                             "--out needs --key FILE, which signs the report (gradmill key new FILE "
@@ -115,7 +115,7 @@ static enum gm_status options_read(struct bench *bench, struct gm_error *err)
 
 /* ---- measuring ---- */
 
-static bool on_stop(void *ctx)
+static bool is_cancelled(void *ctx)
 {
     struct bench *bench = ctx;
     return atomic_load(bench->call->cancelled);
@@ -133,13 +133,13 @@ static void other_programs_poll(struct bench *bench)
 
 /* Reports progress. It runs between timed samples, so polling the GPU for other programs here does
    not disturb a measurement. */
-static void on_next(void *ctx, const char *what)
+static void progress_report(void *ctx, const char *what)
 {
     struct bench *bench = ctx;
     if (bench->sensors != NULL && gm_clock_monotonic_ns() - bench->watch.last_ns >= LOOK_NS)
         other_programs_poll(bench);
-    gm_call_event(bench->call, json_pack("{s:s, s:s, s:s}", "event", "measuring", "device",
-                                         bench->measuring, "what", what));
+    gm_call_event_emit(bench->call, json_pack("{s:s, s:s, s:s}", "event", "measuring", "device",
+                                              bench->measuring, "what", what));
 }
 
 static void label_find(char out[GM_DEVICE_LABEL_CHARS], const struct gm_device_list *list,
@@ -173,8 +173,8 @@ static enum gm_status device_measure(struct bench *bench, const struct gm_bench_
     gm_sensors_close(bench->sensors);
     bench->sensors = NULL;
     if (bench->watch.known_ns > 0)
-        gm_conditions_share_set(bench->report, index,
-                                (double)bench->watch.shared_ns / (double)bench->watch.known_ns);
+        gm_conditions_share_figure_add(
+            bench->report, index, (double)bench->watch.shared_ns / (double)bench->watch.known_ns);
     return status == GM_OK || status == GM_CANCELLED ? status
                                                      : gm_error_at(err, status, "%s", label);
 }
@@ -211,28 +211,30 @@ static enum gm_status machine_measure(struct bench *bench, const struct gm_bench
     return gm_bench_network(bench->call, calls, &bench->report->figures, err);
 }
 
-static enum gm_status devices_prove(struct bench *bench, struct gm_error *err)
+static enum gm_status devices_capacity_prove(struct bench *bench, struct gm_error *err)
 {
     (void)snprintf(bench->measuring, sizeof bench->measuring, "every device");
-    on_next(bench, "a broker's challenge");
+    progress_report(bench, "a broker's challenge");
     return gm_bench_prove(bench->call, &bench->devices, bench->report, err);
 }
 
-static enum gm_status all_measure(struct bench *bench, const struct gm_bench_calls *calls,
-                                  struct gm_error *err)
+static enum gm_status machine_and_devices_measure(struct bench *bench,
+                                                  const struct gm_bench_calls *calls,
+                                                  struct gm_error *err)
 {
     struct gm_hw_busy from, to;
     const enum gm_status said = gm_hw_busy_read("/proc", &from);
     GM_TRY(machine_measure(bench, calls, err));
     GM_TRY(devices_measure(bench, calls, err));
     if (said == GM_OK && gm_hw_busy_read("/proc", &to) == GM_OK)
-        gm_conditions_share_set(bench->report, GM_CONDITIONS_CPUS, gm_hw_busy_share(&from, &to));
+        gm_conditions_share_figure_add(bench->report, GM_CONDITIONS_CPUS,
+                                       gm_hw_busy_share(&from, &to));
     return GM_OK;
 }
 
-static enum gm_status measure(struct bench *bench, struct gm_error *err)
+static enum gm_status bench_report_make(struct bench *bench, struct gm_error *err)
 {
-    const struct gm_bench_calls calls = {on_stop, on_next, bench};
+    const struct gm_bench_calls calls = {is_cancelled, progress_report, bench};
     uint64_t start_ns = gm_clock_monotonic_ns();
     bench->report = gm_report_new();
     if (bench->report == NULL)
@@ -241,9 +243,9 @@ static enum gm_status measure(struct bench *bench, struct gm_error *err)
     (void)snprintf(bench->report->software, sizeof bench->report->software, "gradmill");
     (void)snprintf(bench->report->version, sizeof bench->report->version, "%s", GM_VERSION);
     gm_report_system(bench->report->system);
-    GM_TRY(all_measure(bench, &calls, err));
+    GM_TRY(machine_and_devices_measure(bench, &calls, err));
     if (gm_args_has(bench->args, "--prove"))
-        GM_TRY(devices_prove(bench, err));
+        GM_TRY(devices_capacity_prove(bench, err));
     bench->report->issued_s = gm_clock_unix_s();
     bench->report->duration_ms = (gm_clock_monotonic_ns() - start_ns) / 1000000;
     if (bench->has_key)
@@ -255,7 +257,7 @@ static enum gm_status devices_open_and_measure(struct bench *bench, struct gm_er
 {
     GM_TRY(
         gm_devices_from_args(bench->args, gm_call_device_notes(bench->call), &bench->devices, err));
-    enum gm_status status = measure(bench, err);
+    enum gm_status status = bench_report_make(bench, err);
     gm_devices_close(&bench->devices);
     return status;
 }
@@ -285,7 +287,7 @@ static enum gm_status plot_write(const struct bench *bench, struct gm_error *err
 }
 
 /* Counts the measurements whose samples vary more than they would on an idle machine. */
-static uint32_t scattered_count(const struct gm_report *report, uint32_t *all)
+static uint32_t noisy_measurement_count(const struct gm_report *report, uint32_t *all)
 {
     uint32_t scattered = 0;
     for (uint32_t i = 0; i < report->device_count; i++) {
@@ -303,7 +305,7 @@ static json_t *warnings_json(const struct bench *bench)
 {
     json_t *list = json_array();
     uint32_t all = 0;
-    const uint32_t scattered = scattered_count(bench->report, &all);
+    const uint32_t scattered = noisy_measurement_count(bench->report, &all);
     (void)gm_caution_disturbed(bench->report, list);
     if (scattered > all / 4 && !gm_args_has(bench->args, "--show"))
         (void)json_array_append_new(list,
@@ -323,7 +325,7 @@ static json_t *warnings_json(const struct bench *bench)
 
 /* The result is handed to the caller before any file is written, so that a full disk does not lose
    minutes of measuring. */
-static enum gm_status bench_do(struct bench *bench, struct gm_error *err)
+static enum gm_status bench_run_and_report(struct bench *bench, struct gm_error *err)
 {
     const char *show = gm_args_value(bench->args, "--show");
     GM_TRY(options_read(bench, err));
@@ -341,7 +343,7 @@ enum gm_status gm_bench_run(struct gm_call *call, void *ctx, struct gm_error *er
 {
     (void)ctx;
     struct bench bench = {.call = call, .args = &call->args};
-    const enum gm_status status = bench_do(&bench, err);
+    const enum gm_status status = bench_run_and_report(&bench, err);
     gm_key_wipe(&bench.key);
     gm_report_free(bench.old);
     gm_report_free(bench.report);

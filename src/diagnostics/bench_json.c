@@ -85,7 +85,7 @@ static json_t *figures_json(const struct gm_report_figures *figures,
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < figures->count; i++) {
-        if (!gm_conditions_is_share(&figures->list[i]))
+        if (!gm_conditions_is_share_figure(&figures->list[i]))
             (void)json_array_append_new(list, figure_json(&figures->list[i], old, comparing));
     }
     return list;
@@ -112,7 +112,7 @@ static json_t *sustained_json(const struct gm_report_sustained *run)
     json_t *readings = json_array();
     for (uint32_t i = 0; i < run->reading_count; i++)
         (void)json_array_append_new(readings, reading_json(&run->readings[i]));
-    (void)gm_conditions_throttle(run, &reasons);
+    (void)gm_conditions_throttle_reasons_get(run, &reasons);
     return json_pack("{s:s, s:s, s:I, s:o, s:o, s:o, s:s?}", "profile",
                      gm_profile_name(run->profile), "matmul", run->name, "flops",
                      (json_int_t)run->flops, "runs_ns", times_json(run->runs_ns, run->run_count),
@@ -142,7 +142,7 @@ static json_t *device_json(const struct gm_report_device *device, const struct g
         gm_fine_tuning_json(&tuning), "name_before", before != NULL ? before->info.name : NULL);
 }
 
-static json_t *compared_json(const struct gm_report *report, const struct gm_report *old)
+static json_t *baseline_report_json(const struct gm_report *report, const struct gm_report *old)
 {
     const bool same =
         strcmp(old->system, report->system) == 0 && gm_bytes_equal(old->topology, report->topology);
@@ -150,7 +150,7 @@ static json_t *compared_json(const struct gm_report *report, const struct gm_rep
                      old->system, "quick", (int)old->quick, "same_machine", (int)same);
 }
 
-static json_t *share_json(const struct gm_report *report, uint32_t subject)
+static json_t *other_programs_share_json(const struct gm_report *report, uint32_t subject)
 {
     const double share = gm_conditions_others_share(report, subject);
     return number_or_null(share >= 0, share);
@@ -161,7 +161,7 @@ json_t *gm_bench_json(const struct gm_report *report, const struct gm_report *ol
     json_t *devices = json_array();
     for (uint32_t i = 0; i < report->device_count; i++) {
         json_t *device = device_json(&report->devices[i], old);
-        (void)json_object_set_new(device, "others_share", share_json(report, i));
+        (void)json_object_set_new(device, "others_share", other_programs_share_json(report, i));
         (void)json_array_append_new(devices, device);
     }
     return json_pack(
@@ -173,6 +173,6 @@ json_t *gm_bench_json(const struct gm_report *report, const struct gm_report *ol
         figures_json(&report->figures, old != NULL ? &old->figures : NULL, old != NULL), "proofs",
         (json_int_t)report->proof_count, "topology",
         gm_json_text((const char *)report->topology.data, report->topology.size_bytes),
-        "others_cpu_share", share_json(report, GM_CONDITIONS_CPUS), "compared",
-        old != NULL ? compared_json(report, old) : NULL);
+        "others_cpu_share", other_programs_share_json(report, GM_CONDITIONS_CPUS), "compared",
+        old != NULL ? baseline_report_json(report, old) : NULL);
 }

@@ -93,8 +93,8 @@ static void echo_request_init(struct gm_message *request, enum gm_figure_kind ki
 
 /* Measures bandwidth with echo messages. Their size doubles until one takes SAMPLE_MS or is as
    large as a piece of a blob transfer. */
-static enum gm_status pieces_measure(struct way *way, const uint8_t *zeros,
-                                     struct gm_figure *figure, struct gm_error *err)
+static enum gm_status echo_bandwidth_sample(struct way *way, const uint8_t *zeros,
+                                            struct gm_figure *figure, struct gm_error *err)
 {
     const uint64_t sample_ns = (uint64_t)SAMPLE_MS * 1000000;
     uint64_t steps = 0, once_ns = 0;
@@ -123,7 +123,7 @@ static enum gm_status bandwidth_measure(struct way *way, enum gm_figure_kind kin
     if (zeros == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     way->calls->next(way->calls->ctx, gm_figure_kind_name(kind));
-    enum gm_status status = pieces_measure(way, zeros, &figure, &fault);
+    enum gm_status status = echo_bandwidth_sample(way, zeros, &figure, &fault);
     gm_mem_free(zeros);
     if (status == GM_OK)
         figure_add(way, &figure);
@@ -142,7 +142,7 @@ static enum gm_status link_measure(struct way *way, struct gm_error *err)
     return bandwidth_measure(way, GM_FIGURE_DOWNLINK, err);
 }
 
-static void trouble_log(void *call, const char *text)
+static void network_problem_log(void *call, const char *text)
 {
     gm_call_log(call, GM_LOG_INFO, "%s", text);
 }
@@ -151,9 +151,9 @@ enum gm_status gm_bench_dial(struct gm_call *call, struct gm_market_settings *se
                              struct gm_market *out, struct gm_error *err)
 {
     GM_TRY(gm_market_settings_read(&call->args, NULL, settings, err));
-    *out = gm_market_of(settings);
+    *out = gm_market_from_settings(settings);
     gm_key_wipe(&settings->key);
-    out->tell = trouble_log;
+    out->tell = network_problem_log;
     out->tell_ctx = call;
     return gm_market_dial(out, err);
 }

@@ -36,7 +36,7 @@ struct prover {
 
 /* Stores a signed token in the current proof. Only the first token of each kind is kept, since a
    second receipt is only for the answer to the challenge. */
-static void token_keep(void *ctx, struct gm_bytes token)
+static void proof_token_store(void *ctx, struct gm_bytes token)
 {
     static const int places[GM_TOKEN_KIND_COUNT] = {
         [GM_TOKEN_UNKNOWN] = -1,
@@ -107,7 +107,7 @@ static void proven_memory_log(const struct prover *p)
 
 /* Chooses the chain of matmuls for a proof. Returns false if no chain would prove anything about
    this device. */
-static bool chain_choose(struct prover *p, enum gm_capacity_kind kind)
+static bool matmul_chain_choose(struct prover *p, enum gm_capacity_kind kind)
 {
     struct gm_worker_proof *asked = &p->asked;
     *asked = (struct gm_worker_proof){.kind = kind,
@@ -150,7 +150,7 @@ static enum gm_status prover_open(struct prover *p, struct gm_error *err)
         .slot_count = 1,
         .version = GM_VERSION,
         .proof = &p->asked,
-        .keep = token_keep,
+        .keep = proof_token_store,
         .keep_ctx = p,
         .stop = p->call->cancelled,
     };
@@ -158,7 +158,7 @@ static enum gm_status prover_open(struct prover *p, struct gm_error *err)
     return stop_check(p, err);
 }
 
-static enum gm_status challenge_meet(struct prover *p, struct gm_error *err)
+static enum gm_status challenge_run_and_verify(struct prover *p, struct gm_error *err)
 {
     enum gm_status status = gm_runner_run(p->runner, err);
     GM_TRY(stop_check(p, err));
@@ -169,11 +169,11 @@ static enum gm_status challenge_meet(struct prover *p, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status rate_prepare(struct prover *p, struct gm_error *err)
+static enum gm_status rate_proof_prepare(struct prover *p, struct gm_error *err)
 {
     if (!p->slot.device->profiles[GM_PROFILE_EXACT])
         return GM_OK;
-    if (!chain_choose(p, GM_CAPACITY_RATE))
+    if (!matmul_chain_choose(p, GM_CAPACITY_RATE))
         return gm_error_set(err, GM_UNSUPPORTED,
                             "too slow, or too little memory, for a proof of capacity");
     return prover_open(p, err);
@@ -186,19 +186,19 @@ static enum gm_status unproven_memory_log(const struct prover *p, const char *wh
     return GM_OK;
 }
 
-static enum gm_status prove(struct prover *p, struct gm_error *err)
+static enum gm_status rate_and_memory_prove(struct prover *p, struct gm_error *err)
 {
     if (p->runner == NULL)
         return GM_OK;
-    GM_TRY(challenge_meet(p, err));
+    GM_TRY(challenge_run_and_verify(p, err));
     proven_rate_log(p);
     p->proof_count++;
     const uint64_t flops_per_s = p->proven.flops_per_s;
-    if (!chain_choose(p, GM_CAPACITY_MEMORY))
+    if (!matmul_chain_choose(p, GM_CAPACITY_MEMORY))
         return unproven_memory_log(p,
                                    "the memory is filled faster than a challenge can be answered");
     GM_TRY(prover_open(p, err));
-    GM_TRY(challenge_meet(p, err));
+    GM_TRY(challenge_run_and_verify(p, err));
     if (p->proven.memory_bytes == 0)
         return unproven_memory_log(p, "there was enough time to recompute the answer");
     if (!gm_capacity_memory_counts(p->proven.flops_per_s, flops_per_s))
@@ -217,7 +217,7 @@ static enum gm_status tensor_rate_prepare(struct prover *p, struct gm_error *err
     const struct gm_price_facts claims = gm_price_claims(&p->report->devices[p->index]);
     if (gm_profile_is_tensor(native))
         p->slot.flops_per_s = (uint64_t)claims.tensor_flops_per_s[native];
-    if (!p->knows_rates || !chain_choose(p, GM_CAPACITY_RATE))
+    if (!p->knows_rates || !matmul_chain_choose(p, GM_CAPACITY_RATE))
         return GM_OK;
     p->asked.chain.profile = native;
     return prover_open(p, err);
@@ -227,7 +227,7 @@ static enum gm_status tensor_rate_prove(struct prover *p, struct gm_error *err)
 {
     if (p->runner == NULL)
         return GM_OK;
-    GM_TRY(challenge_meet(p, err));
+    GM_TRY(challenge_run_and_verify(p, err));
     proven_rate_log(p);
     p->proof_count++;
     return GM_OK;
@@ -293,7 +293,7 @@ static void prover_init(struct prover *p, struct gm_device *device)
         claims.memory_bytes - claims.memory_bytes / 4;
 }
 
-static void proofs_take(const struct prover *p, struct gm_report *report)
+static void proofs_copy_to_report(const struct prover *p, struct gm_report *report)
 {
     for (uint32_t i = 0; i < p->proof_count && report->proof_count < GM_REPORT_PROOFS_MAX; i++)
         report->proofs[report->proof_count++] = p->proofs[i];
@@ -310,15 +310,15 @@ enum gm_status gm_bench_prove(struct gm_call *call, const struct gm_devices *dev
         provers[i] = (struct prover){.call = call, .report = report, .index = i};
         prover_init(&provers[i], devices->devices[i]);
     }
-    enum gm_status status = provers_run_parallel(provers, count, rate_prepare, err);
+    enum gm_status status = provers_run_parallel(provers, count, rate_proof_prepare, err);
     if (status == GM_OK)
-        status = provers_run_parallel(provers, count, prove, err);
+        status = provers_run_parallel(provers, count, rate_and_memory_prove, err);
     if (status == GM_OK)
         status = tensor_rates_prove(provers, count, err);
     for (uint32_t i = 0; i < count; i++) {
         prover_close(&provers[i]);
         if (status == GM_OK)
-            proofs_take(&provers[i], report);
+            proofs_copy_to_report(&provers[i], report);
     }
     gm_mem_free(provers);
     return status;

@@ -146,8 +146,8 @@ static json_t *inventory_json(const struct inventory *all)
                      "numa_nodes", (json_int_t)gm_hw_machine_numa_nodes(all->machine));
 }
 
-static enum gm_status inventory_take(struct gm_call *call, struct inventory *all,
-                                     struct gm_error *err)
+static enum gm_status device_inventory_report(struct gm_call *call, struct inventory *all,
+                                              struct gm_error *err)
 {
     GM_TRY(gm_hw_machine_new(&all->machine, err));
     backends_probe(all);
@@ -166,7 +166,7 @@ enum gm_status gm_devices_run(struct gm_call *call, void *ctx, struct gm_error *
     struct inventory *all = gm_mem_new(1, sizeof *all);
     if (all == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status = inventory_take(call, all, err);
+    enum gm_status status = device_inventory_report(call, all, err);
     gm_hw_machine_free(all->machine);
     gm_mem_free(all);
     return status;

@@ -29,8 +29,8 @@ static enum gm_status file_write(const struct gm_gpu_report *report, struct gm_e
     return status;
 }
 
-enum gm_status gm_gpu_report_stage(struct gm_gpu_report *report, const char *stage,
-                                   struct gm_error *err)
+enum gm_status gm_gpu_report_stage_begin(struct gm_gpu_report *report, const char *stage,
+                                         struct gm_error *err)
 {
     char line[GM_ERROR_TEXT_SIZE];
     if (atomic_load(report->options->stop))
@@ -100,7 +100,7 @@ static enum gm_status device_report(struct gm_gpu_report *report, bool *opened,
                   (json_int_t)info->memory_bytes, "compute_units", (int)info->thread_count);
     if (json_array_append_new(json_object_get(report->root, "devices"), report->entry) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the report");
-    GM_TRY(gm_gpu_report_stage(report, "the start-up test", err));
+    GM_TRY(gm_gpu_report_stage_begin(report, "the start-up test", err));
     *opened = gm_device_open_info(info, &report->options->device, &device, &fault) == GM_OK;
     if (!*opened) {
         gm_gpu_report_fail(report, "it cannot be used: %s", fault.text);

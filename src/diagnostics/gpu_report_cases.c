@@ -59,21 +59,22 @@ struct run {
     bool lost;
 };
 
-static void launch_note(void *ctx, const char *name, uint64_t start_ns, uint64_t end_ns)
+static void kernel_launch_record(void *ctx, const char *name, uint64_t start_ns, uint64_t end_ns)
 {
     struct run *run = ctx;
     (void)start_ns, (void)end_ns;
     gm_kernel_verdicts_get(&run->verdicts, name)->running = true;
 }
 
-static void result_note(void *ctx, uint32_t subject, const struct gm_conformance_result *result)
+static void case_result_record(void *ctx, uint32_t subject,
+                               const struct gm_conformance_result *result)
 {
     struct run *run = ctx;
     (void)subject;
     char setting[sizeof run->setting + 32];
     (void)snprintf(setting, sizeof setting, "%s, --seed %" PRIu64, run->setting,
                    run->report->options->suite.seed);
-    gm_kernel_verdicts_note(&run->verdicts, setting, result);
+    gm_kernel_verdicts_result_add(&run->verdicts, setting, result);
     run->case_count++;
     if (!result->passed && run->failed_count++ == 0)
         gm_conformance_result_text(run->failure, result);
@@ -103,23 +104,23 @@ static bool pass_applies(const struct pass *pass, const struct gm_device *device
 static enum gm_status suite_run(struct run *run, const struct pass *pass, struct gm_device *device,
                                 struct gm_error *err)
 {
-    const struct gm_device_watch watch = {.ctx = run, .kernel = launch_note};
+    const struct gm_device_watch watch = {.ctx = run, .kernel = kernel_launch_record};
     struct gm_conformance_subject subject = {.device = device};
     struct gm_conformance_options options = run->report->options->suite;
     options.profile = profile_of(pass, device);
     options.part_set = pass->part_set;
     options.products_only = pass->part_set == PRODUCTS;
     device->watch = device->kernel_at != NULL ? &watch : NULL;
-    const enum gm_status status =
-        gm_conformance_run(run->reference, &subject, 1, &options,
-                           &(struct gm_conformance_calls){result_note, should_stop, run}, err);
+    const enum gm_status status = gm_conformance_run(
+        run->reference, &subject, 1, &options,
+        &(struct gm_conformance_calls){case_result_record, should_stop, run}, err);
     device->watch = NULL;
     run->lost = subject.lost;
     return status;
 }
 
-static enum gm_status pass_run(struct run *run, const struct pass *pass, struct gm_device *own,
-                               struct gm_error *err)
+static enum gm_status test_pass_run(struct run *run, const struct pass *pass, struct gm_device *own,
+                                    struct gm_error *err)
 {
     struct gm_gpu_report *report = run->report;
     const struct gm_tuning tuning = {.compute_units = pass->compute_units};
@@ -128,7 +129,7 @@ static enum gm_status pass_run(struct run *run, const struct pass *pass, struct 
     struct gm_error fault;
     (void)snprintf(run->setting, sizeof run->setting, "%s%s",
                    gm_profile_name(profile_of(pass, own)), pass->name);
-    GM_TRY(gm_gpu_report_stage(report, run->setting, err));
+    GM_TRY(gm_gpu_report_stage_begin(report, run->setting, err));
     if (pass->part_set == 0)
         return suite_run(run, pass, own, err);
     options.level = pass->level != NULL ? pass->level : options.level;
@@ -145,9 +146,9 @@ static enum gm_status pass_run(struct run *run, const struct pass *pass, struct 
 }
 
 /* Runs the start-up test, which has the only test case for some kernels. */
-static void start_up_run(struct run *run, struct gm_device *device)
+static void startup_selftest_run(struct run *run, struct gm_device *device)
 {
-    const struct gm_device_watch watch = {.ctx = run, .kernel = launch_note};
+    const struct gm_device_watch watch = {.ctx = run, .kernel = kernel_launch_record};
     struct gm_selftest_report found = {0};
     struct gm_error fault = {0};
     struct gm_conformance_result result = {.name = "start-up", .text = "known answers"};
@@ -160,16 +161,16 @@ static void start_up_run(struct run *run, struct gm_device *device)
     result.error = fault.text;
     result.passed = result.status == GM_OK;
     (void)snprintf(run->setting, sizeof run->setting, "%s", gm_profile_name(GM_PROFILE_EXACT));
-    result_note(run, 0, &result);
+    case_result_record(run, 0, &result);
 }
 
 static enum gm_status passes_run(struct run *run, struct gm_device *device, struct gm_error *err)
 {
     if (run->report->options->suite.only == NULL)
-        start_up_run(run, device);
+        startup_selftest_run(run, device);
     for (size_t i = 0; i < sizeof PASSES / sizeof *PASSES && !run->lost; i++) {
         const enum gm_status status =
-            pass_applies(&PASSES[i], device) ? pass_run(run, &PASSES[i], device, err) : GM_OK;
+            pass_applies(&PASSES[i], device) ? test_pass_run(run, &PASSES[i], device, err) : GM_OK;
         if (status == GM_CANCELLED && !atomic_load(run->report->options->stop)) {
             gm_gpu_report_fail(run->report, "the time ran out in %s; --full has no limit",
                                run->setting);

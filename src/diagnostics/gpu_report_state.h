@@ -17,8 +17,8 @@ struct gm_gpu_report {
 
 /* Records that the device has reached this stage, and rewrites the file. Returns GM_CANCELLED if
    the user has asked to stop. */
-enum gm_status gm_gpu_report_stage(struct gm_gpu_report *report, const char *stage,
-                                   struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_gpu_report_stage_begin(struct gm_gpu_report *report, const char *stage,
+                                         struct gm_error *err) GM_MUST_USE;
 void gm_gpu_report_fail(struct gm_gpu_report *report, const char *format, ...) GM_PRINTF(2, 3);
 
 /* These run the test cases and the timings, and add the results to the device's entry. A fault of

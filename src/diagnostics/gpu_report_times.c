@@ -26,10 +26,10 @@ static json_t *times_json(const struct gm_kernel_times *times, enum gm_profile p
 }
 
 /* Times one part of a job, such as the gradients or decoding, and adds the result to `out`. */
-static enum gm_status part_time(struct gm_gpu_report *report, struct gm_device *device,
-                                const struct gm_lora_cut *cut, enum gm_timed_part part,
-                                enum gm_profile profile, enum gm_trace trace, json_t *out,
-                                struct gm_error *err)
+static enum gm_status job_part_time_measure(struct gm_gpu_report *report, struct gm_device *device,
+                                            const struct gm_lora_cut *cut, enum gm_timed_part part,
+                                            enum gm_profile profile, enum gm_trace trace,
+                                            json_t *out, struct gm_error *err)
 {
     static const char *const names[GM_TIMED_PARTS] = {"gradients", "experts", "update", "prefill",
                                                       "decoding"};
@@ -51,8 +51,9 @@ static enum gm_status part_time(struct gm_gpu_report *report, struct gm_device *
     return GM_OK;
 }
 
-static enum gm_status steps_time(struct gm_gpu_report *report, struct gm_device *device,
-                                 const struct gm_lora_cut *cut, json_t *out, struct gm_error *err)
+static enum gm_status step_times_measure(struct gm_gpu_report *report, struct gm_device *device,
+                                         const struct gm_lora_cut *cut, json_t *out,
+                                         struct gm_error *err)
 {
     const struct {
         enum gm_profile profile;
@@ -68,13 +69,14 @@ static enum gm_status steps_time(struct gm_gpu_report *report, struct gm_device 
     (void)json_array_clear(json_object_get(out, "steps"));
     for (size_t i = 0; i < sizeof runs / sizeof *runs; i++) {
         if (runs[i].due)
-            GM_TRY(part_time(report, device, cut, GM_TIMED_GRADIENTS, runs[i].profile,
-                             runs[i].trace, out, err));
+            GM_TRY(job_part_time_measure(report, device, cut, GM_TIMED_GRADIENTS, runs[i].profile,
+                                         runs[i].trace, out, err));
     }
     for (enum gm_timed_part part = GM_TIMED_EXPERTS; part < GM_TIMED_PARTS; part++)
-        GM_TRY(part_time(report, device, cut, part,
-                         part == GM_TIMED_UPDATE ? GM_PROFILE_EXACT : gm_lora_profile(device),
-                         part == GM_TIMED_EXPERTS ? GM_TRACE_ROOTS : GM_TRACE_NONE, out, err));
+        GM_TRY(job_part_time_measure(
+            report, device, cut, part,
+            part == GM_TIMED_UPDATE ? GM_PROFILE_EXACT : gm_lora_profile(device),
+            part == GM_TIMED_EXPERTS ? GM_TRACE_ROOTS : GM_TRACE_NONE, out, err));
     return GM_OK;
 }
 
@@ -92,7 +94,7 @@ static enum gm_status largest_fitting_model_time(struct gm_gpu_report *report,
         (void)json_object_update_new(out, json_pack("{s:i, s:i, s:i}", "layers",
                                                     (int)cut.shape.layers, "hidden",
                                                     (int)cut.shape.hidden, "tokens", (int)cut.seq));
-        status = steps_time(report, device, &cut, out, err);
+        status = step_times_measure(report, device, &cut, out, err);
         cut = gm_kernel_times_size_choose(0.6 * flops);
     } while ((status == GM_NO_MEMORY || status == GM_LIMIT) && gm_lora_cut_flops(&cut) < flops);
     return status;
@@ -102,7 +104,7 @@ enum gm_status gm_gpu_report_times_measure(struct gm_gpu_report *report, struct 
                                            struct gm_error *err)
 {
     struct gm_error fault;
-    GM_TRY(gm_gpu_report_stage(report, "the times of QLoRA layers of 8B", err));
+    GM_TRY(gm_gpu_report_stage_begin(report, "the times of QLoRA layers of 8B", err));
     json_t *times = json_pack("{s:[]}", "steps");
     if (json_object_set_new(report->entry, "times", times) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the report");

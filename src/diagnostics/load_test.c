@@ -63,9 +63,9 @@ static enum gm_status operand_make(struct gm_device *device, uint64_t count, uin
     return status;
 }
 
-static enum gm_status product_make(struct product *product, struct gm_device *device,
-                                   enum gm_profile profile, uint64_t rows, uint64_t side,
-                                   struct gm_error *err)
+static enum gm_status matmul_init(struct product *product, struct gm_device *device,
+                                  enum gm_profile profile, uint64_t rows, uint64_t side,
+                                  struct gm_error *err)
 {
     const uint64_t left[2] = {rows, side}, right[2] = {side, side}, attrs[3] = {0, 0, 0};
     struct gm_builder *b = gm_builder_new();
@@ -84,7 +84,7 @@ static enum gm_status product_make(struct product *product, struct gm_device *de
     return device->ops->buffer_new(device, rows * side * sizeof(float), &product->result, err);
 }
 
-static void product_free(struct product *product)
+static void matmul_free(struct product *product)
 {
     if (product->device == NULL)
         return;
@@ -98,8 +98,8 @@ static void product_free(struct product *product)
 
 /* Runs the matmul and returns the hash of its result. The device computes the hash itself, as in a
    real task, so it never idles during a copy to the host. */
-static enum gm_status product_run(struct product *product, struct gm_buffer *left,
-                                  struct gm_hash *root, struct gm_error *err)
+static enum gm_status matmul_run_and_hash(struct product *product, struct gm_buffer *left,
+                                          struct gm_hash *root, struct gm_error *err)
 {
     const struct gm_exec_args args = {.seed = 1, .iterations = 1};
     struct gm_buffer *inputs[2] = {left, product->right};
@@ -113,8 +113,8 @@ static enum gm_status product_run(struct product *product, struct gm_buffer *lef
 
 /* Checks the first rows of the result against the CPU. That is cheap, since they depend only on the
    first rows of the left operand. */
-static enum gm_status rows_compare(struct run *run, struct product *product,
-                                   enum gm_profile profile, struct gm_error *err)
+static enum gm_status rows_compare_with_cpu(struct run *run, struct product *product,
+                                            enum gm_profile profile, struct gm_error *err)
 {
     const uint64_t size_bytes = CHECKED_ROWS * run->side * sizeof(float);
     struct product small = {.device = NULL};
@@ -123,12 +123,12 @@ static enum gm_status rows_compare(struct run *run, struct product *product,
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     (void)pthread_mutex_lock(&run->test->lock);
     enum gm_status status =
-        product_make(&small, run->test->reference, profile, CHECKED_ROWS, run->side, err);
+        matmul_init(&small, run->test->reference, profile, CHECKED_ROWS, run->side, err);
     if (status == GM_OK)
-        status = product_run(&small, small.left, &small.first, err);
+        status = matmul_run_and_hash(&small, small.left, &small.first, err);
     if (status == GM_OK)
         status = small.device->ops->read(small.result, 0, rows, size_bytes, err);
-    product_free(&small);
+    matmul_free(&small);
     (void)pthread_mutex_unlock(&run->test->lock);
     if (status == GM_OK)
         status = product->device->ops->read(product->result, 0, rows + size_bytes, size_bytes, err);
@@ -148,16 +148,16 @@ static enum gm_status matrix_size_choose(struct run *run, uint64_t memory_bytes,
 {
     struct product *product = &run->products[0];
     for (run->side = SIDE_FIRST;; run->side *= 2) {
-        GM_TRY(product_make(product, run->subject->device, GM_PROFILE_EXACT, run->side, run->side,
-                            err));
-        GM_TRY(product_run(product, product->left, &product->first, err));
+        GM_TRY(matmul_init(product, run->subject->device, GM_PROFILE_EXACT, run->side, run->side,
+                           err));
+        GM_TRY(matmul_run_and_hash(product, product->left, &product->first, err));
         const uint64_t start_ns = gm_clock_monotonic_ns();
-        GM_TRY(product_run(product, product->left, &product->first, err));
+        GM_TRY(matmul_run_and_hash(product, product->left, &product->first, err));
         const uint64_t larger_bytes = 4 * run->side * run->side * sizeof(float) * 3 * KINDS_MAX;
         if (gm_clock_monotonic_ns() - start_ns >= PRODUCT_NS || run->side == SIDE_MAX ||
             larger_bytes > memory_bytes / 8)
             return GM_OK;
-        product_free(product);
+        matmul_free(product);
     }
 }
 
@@ -169,7 +169,7 @@ static enum gm_status run_prepare(struct run *run, struct gm_error *err)
     if (!device->profiles[GM_PROFILE_EXACT])
         return gm_error_set(err, GM_UNAVAILABLE, "%s", device->reason);
     GM_TRY(matrix_size_choose(run, info.memory_bytes, err));
-    GM_TRY(rows_compare(run, &run->products[0], GM_PROFILE_EXACT, err));
+    GM_TRY(rows_compare_with_cpu(run, &run->products[0], GM_PROFILE_EXACT, err));
     /* Leave some of a GPU's memory to the desktop, and most of the RAM to other programs. */
     const uint64_t ring_bytes = info.memory_bytes / 8 * (info.discrete ? 7 : 3);
     const uint64_t fitting = ring_bytes / (run->side * run->side * sizeof(float));
@@ -178,15 +178,15 @@ static enum gm_status run_prepare(struct run *run, struct gm_error *err)
     if (device->native == GM_PROFILE_EXACT)
         return GM_OK;
     struct product *product = &run->products[run->kind_count++];
-    GM_TRY(product_make(product, device, device->native, run->side, run->side, err));
-    GM_TRY(product_run(product, product->left, &product->first, err));
-    return rows_compare(run, product, device->native, err);
+    GM_TRY(matmul_init(product, device, device->native, run->side, run->side, err));
+    GM_TRY(matmul_run_and_hash(product, product->left, &product->first, err));
+    return rows_compare_with_cpu(run, product, device->native, err);
 }
 
 /* Copies the left operand into the ring's next buffer. Each buffer is filled from the one before
    it, so a flipped bit persists until a matmul has read it. */
-static enum gm_status ring_advance(struct run *run, struct gm_buffer **left, uint32_t *at,
-                                   struct gm_error *err)
+static enum gm_status buffer_ring_advance(struct run *run, struct gm_buffer **left, uint32_t *at,
+                                          struct gm_error *err)
 {
     struct gm_device *device = run->subject->device;
     const uint64_t size_bytes = (*left)->size_bytes;
@@ -209,7 +209,7 @@ static enum gm_status ring_advance(struct run *run, struct gm_buffer **left, uin
     return GM_OK;
 }
 
-static enum gm_status run_repeat(struct run *run, struct gm_error *err)
+static enum gm_status matmul_stress_loop(struct run *run, struct gm_error *err)
 {
     struct gm_load_subject *subject = run->subject;
     struct test *test = run->test;
@@ -219,10 +219,10 @@ static enum gm_status run_repeat(struct run *run, struct gm_error *err)
     do {
         struct product *product = &run->products[subject->product_count % run->kind_count];
         struct gm_hash root;
-        GM_TRY(ring_advance(run, &left, &at, err));
+        GM_TRY(buffer_ring_advance(run, &left, &at, err));
         /* Overwrite the previous result, or a kernel that wrote nothing would pass. */
         GM_TRY(subject->device->ops->copy(product->result, 0, left, left->size_bytes, err));
-        GM_TRY(product_run(product, left, &root, err));
+        GM_TRY(matmul_run_and_hash(product, left, &root, err));
         subject->elapsed_ms = (gm_clock_monotonic_ns() - start_ns) / 1000000;
         if (memcmp(&root, &product->first, sizeof root) != 0)
             return gm_error_set(err, GM_UNAVAILABLE,
@@ -242,14 +242,14 @@ static void *run_main(void *arg)
     struct gm_error *fault = &run->subject->fault;
     enum gm_status status = run_prepare(run, fault);
     if (status == GM_OK)
-        status = run_repeat(run, fault);
+        status = matmul_stress_loop(run, fault);
     fault->status = status;
     if (status != GM_OK)
         atomic_store(&run->test->ending, true);
     for (uint32_t i = 0; i < run->ring_count; i++)
         run->subject->device->ops->buffer_free(run->ring[i]);
     for (uint32_t i = 0; i < KINDS_MAX; i++)
-        product_free(&run->products[i]);
+        matmul_free(&run->products[i]);
     return NULL;
 }
 
@@ -298,8 +298,8 @@ enum gm_status gm_load_test(struct gm_load_subject *subjects, uint32_t count, ui
     return status;
 }
 
-void gm_load_subject_text(const struct gm_load_subject *subject,
-                          char out[static GM_ERROR_TEXT_SIZE])
+void gm_load_test_result_text(const struct gm_load_subject *subject,
+                              char out[static GM_ERROR_TEXT_SIZE])
 {
     char time[GM_TEXT_SIZE_CHARS], size[GM_TEXT_SIZE_CHARS];
     (void)snprintf(out, GM_ERROR_TEXT_SIZE, "%s: %llu right result%s in %s, with %s of memory",

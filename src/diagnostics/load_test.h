@@ -32,7 +32,7 @@ enum gm_status gm_load_test(struct gm_load_subject *subjects, uint32_t count, ui
                             struct gm_load_calls calls, struct gm_error *err) GM_MUST_USE;
 
 /* Describes how a device fared, in a line without a newline. */
-void gm_load_subject_text(const struct gm_load_subject *subject,
-                          char out[static GM_ERROR_TEXT_SIZE]);
+void gm_load_test_result_text(const struct gm_load_subject *subject,
+                              char out[static GM_ERROR_TEXT_SIZE]);
 
 #endif

@@ -33,7 +33,7 @@ static bool is_adapter(const char *path)
     return found;
 }
 
-const char *gm_baseline_moved_base(const struct gm_args *args, const char *model)
+const char *gm_baseline_adapter_base_path(const struct gm_args *args, const char *model)
 {
     const char *base = gm_args_value(args, "--base");
     return base != NULL && is_adapter(model) && !is_adapter(base) ? base : NULL;
@@ -64,7 +64,7 @@ static enum gm_status adapter_open_on_base(const char *adapter, const char *base
 enum gm_status gm_baseline_result_open(struct gm_call *call, const char *model,
                                        struct gm_pretrained *out, struct gm_error *err)
 {
-    const char *base = gm_baseline_moved_base(&call->args, model);
+    const char *base = gm_baseline_adapter_base_path(&call->args, model);
     if (base == NULL && gm_args_has(&call->args, "--base") && gm_args_has(&call->args, "--against"))
         return gm_error_set(err, GM_USAGE,
                             "--base and --against both name a model to compare with; give one");
@@ -140,7 +140,7 @@ static bool is_input(const struct gm_eval *eval, const char *role, const char *p
     const atomic_bool *cancelled = eval->call->cancelled;
     if (strcmp(role, "weights") != 0)
         return gm_path_is_folder(path) &&
-               gm_result_job_had_input(&eval->made, role, path, cancelled);
+               gm_result_job_has_input_folder(&eval->made, role, path, cancelled);
     char *pattern = gm_pattern_escape(path);
     const bool found = pattern != NULL &&
                        gm_input_find(eval->made.record.inputs, role, pattern, cancelled) != NULL;
@@ -157,7 +157,7 @@ static bool input_find(const struct gm_eval *eval, const char *role, const char 
     char path[GM_PATH_MAX];
     for (int i = 0; i < (names[1] != named ? 2 : 1); i++) {
         for (enum gm_eval_place place = 0; place < GM_PLACE_COUNT; place++) {
-            if (!is_input(eval, role, gm_eval_place_path(eval, place, names[i], path)))
+            if (!is_input(eval, role, gm_eval_candidate_path(eval, place, names[i], path)))
                 continue;
             if (gm_path_is_same(path, named))
                 path_set(out, named);
@@ -174,7 +174,7 @@ static bool base_guess(const struct gm_eval *eval, const char *named, char out[s
 {
     char path[GM_PATH_MAX];
     for (enum gm_eval_place place = 0; place <= GM_PLACE_CURRENT; place++) {
-        if (gm_pretrained_has(gm_eval_place_path(eval, place, named, path), "config.json") &&
+        if (gm_pretrained_has(gm_eval_candidate_path(eval, place, named, path), "config.json") &&
             !gm_path_is_same(path, eval->folder) && gm_path_resolve(path, out, NULL) == GM_OK)
             return true;
     }
@@ -202,7 +202,7 @@ static enum gm_status hub_base_select(const struct choice *choice, const char *n
 
 /* Finds the base model of a result that is not an adapter. If it is not found, this only warns, and
    the result is evaluated alone. */
-static void base_find(const struct choice *choice, const char *named)
+static void base_model_find(const struct choice *choice, const char *named)
 {
     struct gm_eval *eval = choice->eval;
     struct gm_error why;
@@ -251,7 +251,7 @@ static bool parent_adapter_select(const struct choice *choice, const char *paren
 
 /* Changes the baseline from the base model to the adapter that the job continued, unless the caller
    has named the base with --base. */
-static void parent_find(const struct choice *choice, const char *named)
+static void parent_adapter_find(const struct choice *choice, const char *named)
 {
     struct gm_eval *eval = choice->eval;
     char path[GM_PATH_MAX];
@@ -315,7 +315,7 @@ enum gm_status gm_baseline_choose(struct gm_eval *eval, const struct gm_pretrain
     const char *parent = json_string_value(gm_result_job_field(&eval->made, "adapter", "from"));
     choice.positions = positions;
     *out = (struct gm_baseline){.kind = GM_BASELINE_NONE};
-    if (against == NULL && gm_baseline_moved_base(args, eval->folder) == NULL)
+    if (against == NULL && gm_baseline_adapter_base_path(args, eval->folder) == NULL)
         against = gm_args_value(args, "--base");
     if (against != NULL) {
         GM_TRY(named_baseline_select(&choice, against, err));
@@ -323,12 +323,12 @@ enum gm_status gm_baseline_choose(struct gm_eval *eval, const struct gm_pretrain
         *out = (struct gm_baseline){.kind = GM_BASELINE_BASE, .shares_base = true};
         path_set(out->path, result->folder);
     } else if (base != NULL) {
-        base_find(&choice, base);
+        base_model_find(&choice, base);
     } else {
         starting_weights_find(&choice);
     }
     if (out->kind == GM_BASELINE_BASE && parent != NULL)
-        parent_find(&choice, parent);
+        parent_adapter_find(&choice, parent);
     if (!gm_args_has(args, "--base") || gm_args_has(args, "--against"))
         baseline_description_set(out);
     return GM_OK;

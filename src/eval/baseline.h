@@ -25,7 +25,7 @@ struct gm_baseline {
 
 /* Returns the value of --base if `model` is an adapter and --base says where its base model now is.
    Otherwise returns NULL. */
-const char *gm_baseline_moved_base(const struct gm_args *args, const char *model);
+const char *gm_baseline_adapter_base_path(const struct gm_args *args, const char *model);
 /* Opens the model to be evaluated without reading its weights. Refuses a --base that the model was
    not trained on. */
 enum gm_status gm_baseline_result_open(struct gm_call *call, const char *model,

@@ -33,8 +33,8 @@ static enum gm_status columns_read(struct gm_eval *eval, struct gm_error *misfit
                         "{\"instruction\": \"question\"}");
 }
 
-static void guess_warn(const struct gm_eval *eval, const struct gm_error *misfit,
-                       struct gm_warnings *warnings)
+static void guessed_columns_warn(const struct gm_eval *eval, const struct gm_error *misfit,
+                                 struct gm_warnings *warnings)
 {
     char *guess = eval->columns != NULL ? json_dumps(eval->columns, 0) : NULL;
     if (misfit->status != GM_OK)
@@ -90,10 +90,10 @@ static bool has_placeholder(const struct gm_eval *eval, const struct gm_example 
     const struct gm_token_run answer = gm_example_answer(example);
     gm_answer_text_init(&text, speech, GM_ANSWER_TEXT, NULL, 0);
     for (size_t i = 0; i < answer.count; i++) {
-        specials += gm_tokenizer_special(speech->voice.tokenizer, answer.tokens[i]);
-        gm_answer_text_add(&text, answer.tokens[i]);
+        specials += gm_tokenizer_is_special(speech->voice.tokenizer, answer.tokens[i]);
+        gm_answer_text_token_add(&text, answer.tokens[i]);
     }
-    json_t *message = gm_answer_text_end(&text);
+    json_t *message = gm_answer_text_to_message(&text);
     json_t *value = gm_matching_answer_normalize(&(struct gm_matching){0}, message, true);
     const bool found = specials <= 1 && is_placeholder(value);
     gm_answer_text_fini(&text);
@@ -201,7 +201,7 @@ static enum gm_status examples_count(struct gm_eval *eval, struct gm_error *misf
     } else if (source->subset.count > 0) {
         return gm_error_set(err, GM_USAGE, "--sample: token ids and bytes have no records to draw");
     }
-    guess_warn(eval, misfit, warnings);
+    guessed_columns_warn(eval, misfit, warnings);
     source->columns = eval->columns;
     GM_TRY(gm_examples_read(source, example_count, eval, warnings, err));
     if (counts->unanswered == counts->examples)

@@ -65,7 +65,7 @@ static enum gm_status options_read(struct run *run, struct gm_error *err)
     return eval->source.asks ? gm_decode_profile_check(run->profile, err) : GM_OK;
 }
 
-static enum gm_status out_open(struct run *run, struct gm_error *err)
+static enum gm_status output_file_open(struct run *run, struct gm_error *err)
 {
     const struct gm_args *args = &run->eval.call->args;
     const char *path = gm_args_value(args, "--out");
@@ -122,7 +122,7 @@ static enum gm_status models_check(struct run *run, const struct gm_pretrained *
     job_read(eval);
     GM_TRY(gm_eval_tokenizer_open(source, run->model, &run->speech, err));
     GM_TRY(gm_eval_files_choose(eval, run->data, err));
-    GM_TRY(out_open(run, err));
+    GM_TRY(output_file_open(run, err));
     GM_TRY(gm_baseline_choose(eval, source, &positions, &run->baseline, err));
     return gm_eval_settings_read(eval, positions, err);
 }
@@ -147,11 +147,11 @@ static enum gm_status model_load_on_device(void *ctx, struct gm_devices *one, st
 {
     struct run *run = ctx;
     return gm_writer_open_apart(run->model,
-                                gm_baseline_moved_base(&run->eval.call->args, run->model), 0,
+                                gm_baseline_adapter_base_path(&run->eval.call->args, run->model), 0,
                                 one->devices[0], run->eval.call->cancelled, &run->writer, err);
 }
 
-static enum gm_status result_load(struct run *run, struct gm_error *err)
+static enum gm_status trained_model_load(struct run *run, struct gm_error *err)
 {
     struct gm_call *call = run->eval.call;
     struct gm_devices one = {.count = 0};
@@ -191,7 +191,8 @@ static enum gm_status line_finish(struct run *run, json_t *line, struct gm_error
     return run->out.path != NULL ? line_write(run, line, err) : GM_OK;
 }
 
-static enum gm_status result_take(void *ctx, json_t *about, json_t *figures, struct gm_error *err)
+static enum gm_status trained_scores_record(void *ctx, json_t *about, json_t *figures,
+                                            struct gm_error *err)
 {
     struct run *run = ctx;
     if (json_object_set(about, "result", figures) != 0)
@@ -205,7 +206,8 @@ static enum gm_status data_changed_error(const struct run *run, struct gm_error 
     return gm_error_set(err, GM_STALE, "%s has changed during the evaluation", run->data);
 }
 
-static enum gm_status base_take(void *ctx, json_t *about, json_t *figures, struct gm_error *err)
+static enum gm_status base_scores_record(void *ctx, json_t *about, json_t *figures,
+                                         struct gm_error *err)
 {
     struct run *run = ctx;
     json_t *line;
@@ -219,14 +221,15 @@ static enum gm_status base_take(void *ctx, json_t *about, json_t *figures, struc
                                                         : gm_error_no_memory(err);
 }
 
-static enum gm_status base_pass(struct run *run, struct gm_scoring scoring, struct gm_error *err)
+static enum gm_status base_model_evaluate(struct run *run, struct gm_scoring scoring,
+                                          struct gm_error *err)
 {
     const uint64_t count = run->waiting.count;
     GM_TRY(gm_baseline_load(&run->baseline, &run->writer, &scoring, err));
     gm_json_lines_close(&run->waiting);
     GM_TRY(gm_json_lines_open(&run->waiting, run->waiting_path, NULL, err));
-    GM_TRY(
-        gm_eval_pass_run(&run->eval, &scoring, "base", base_take, run, &run->computed_tokens, err));
+    GM_TRY(gm_eval_pass_run(&run->eval, &scoring, "base", base_scores_record, run,
+                            &run->computed_tokens, err));
     return run->waiting.count == count ? GM_OK : data_changed_error(run, err);
 }
 
@@ -241,9 +244,9 @@ static enum gm_status passes_run(struct run *run, struct gm_error *err)
             return gm_error_no_memory(err);
         GM_TRY(gm_json_lines_open(&run->waiting, run->waiting_path, "{\"index\":", err));
     }
-    GM_TRY(gm_eval_pass_run(&run->eval, &result, "result", result_take, run, &run->computed_tokens,
-                            err));
-    return has_baseline(run) ? base_pass(run, result, err) : GM_OK;
+    GM_TRY(gm_eval_pass_run(&run->eval, &result, "result", trained_scores_record, run,
+                            &run->computed_tokens, err));
+    return has_baseline(run) ? base_model_evaluate(run, result, err) : GM_OK;
 }
 
 /* ---- the call ---- */
@@ -313,37 +316,37 @@ static json_t *facts_json(const struct run *run, uint64_t start_ns)
         "reward_weights", eval->reward_weights);
 }
 
-static enum gm_status out_commit(struct run *run, struct gm_error *err)
+static enum gm_status output_file_commit(struct run *run, struct gm_error *err)
 {
     struct gm_file_writer out = run->out;
     run->out.path = NULL;
     return out.path != NULL ? gm_file_writer_commit(&out, err) : GM_OK;
 }
 
-static enum gm_status exported_do(struct run *run, struct gm_error *err)
+static enum gm_status exported_model_evaluate(struct run *run, struct gm_error *err)
 {
     const struct gm_eval_operands given = {.model = run->model, .data = run->data};
     json_t *result;
-    GM_TRY(out_open(run, err));
-    enum gm_status status = gm_eval_exported(
+    GM_TRY(output_file_open(run, err));
+    enum gm_status status = gm_eval_exported_model_run(
         run->eval.call, &given, run->out.path != NULL ? line_write : NULL, run, &result, err);
     if (status == GM_OK)
-        status = out_commit(run, err);
+        status = output_file_commit(run, err);
     if (status == GM_OK)
         return gm_call_result(run->eval.call, result, err);
     json_decref(result);
     return status;
 }
 
-static enum gm_status eval_do(struct run *run, struct gm_error *err)
+static enum gm_status language_model_evaluate(struct run *run, struct gm_error *err)
 {
     const uint64_t start_ns = gm_clock_monotonic_ns();
     GM_TRY(options_read(run, err));
     GM_TRY(inputs_check(run, err));
     GM_TRY(summary_begin(run, err));
-    GM_TRY(result_load(run, err));
+    GM_TRY(trained_model_load(run, err));
     GM_TRY(passes_run(run, err));
-    GM_TRY(out_commit(run, err));
+    GM_TRY(output_file_commit(run, err));
     json_t *result = facts_json(run, start_ns);
     if (json_object_update_new(result, gm_eval_summary_json(run->summary)) == 0)
         return gm_call_result(run->eval.call, result, err);
@@ -398,8 +401,9 @@ static enum gm_status eval_run(struct gm_call *call, struct run *run, struct gm_
     if (run->model == NULL || run->data == NULL)
         return gm_error_set(err, GM_USAGE, "an evaluation needs a model and data");
     run->eval.call = call;
-    const enum gm_status status =
-        gm_eval_is_exported(run->model) ? exported_do(run, err) : eval_do(run, err);
+    const enum gm_status status = gm_eval_is_exported(run->model)
+                                      ? exported_model_evaluate(run, err)
+                                      : language_model_evaluate(run, err);
     /* Messages about records ask for changes to a job file, which an evaluation does not have. */
     if (status == GM_INVALID && strstr(err->text, "\"columns\"") != NULL)
         gm_text_append(err->text, sizeof err->text, "; give that as --columns '{...}'");

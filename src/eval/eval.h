@@ -77,8 +77,8 @@ enum gm_eval_place {
     GM_PLACE_COUNT
 };
 /* Writes to `out` the path of `name` within the folder `place`, and returns `out`. */
-const char *gm_eval_place_path(const struct gm_eval *eval, enum gm_eval_place place,
-                               const char *name, char out[static GM_PATH_MAX]);
+const char *gm_eval_candidate_path(const struct gm_eval *eval, enum gm_eval_place place,
+                                   const char *name, char out[static GM_PATH_MAX]);
 
 /* ---- settings.c ---- */
 
@@ -102,7 +102,7 @@ enum gm_status gm_eval_example_hash_add(struct gm_eval *eval, const struct gm_ex
    marks, and counts and warns of them. */
 enum gm_status gm_eval_overlap_find(struct gm_eval *eval, struct gm_error *err) GM_MUST_USE;
 /* Returns an example's mark, or NULL if the data had no such index when it was checked. */
-const struct gm_eval_mark *gm_eval_mark_at(const struct gm_eval *eval, uint64_t index);
+const struct gm_eval_mark *gm_eval_overlap_mark_at(const struct gm_eval *eval, uint64_t index);
 
 /* ---- pass.c ---- */
 

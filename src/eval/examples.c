@@ -83,8 +83,8 @@ static enum gm_status window_emit(struct reading *r, const char *path, struct gm
     return GM_OK;
 }
 
-static enum gm_status window_add(struct reading *r, const char *path, uint32_t id,
-                                 struct gm_error *err)
+static enum gm_status window_token_add(struct reading *r, const char *path, uint32_t id,
+                                       struct gm_error *err)
 {
     gm_sample_tokens_add(&r->window, id, r->window.learned.size_bytes > 0);
     return r->window.learned.size_bytes > r->source->document_seq ? window_emit(r, path, err)
@@ -92,8 +92,8 @@ static enum gm_status window_add(struct reading *r, const char *path, uint32_t i
 }
 
 /* Tokenizes the prefix of `text` whose tokens cannot depend on what follows, and removes it. */
-static enum gm_status part_add(struct reading *r, const char *path, struct gm_buf *text,
-                               bool begins, bool ends, struct gm_error *err)
+static enum gm_status text_chunk_tokenize(struct reading *r, const char *path, struct gm_buf *text,
+                                          bool begins, bool ends, struct gm_error *err)
 {
     const struct gm_tokenizer *tokenizer = r->source->speech->voice.tokenizer;
     struct gm_bytes part = gm_buf_view(text);
@@ -107,7 +107,7 @@ static enum gm_status part_add(struct reading *r, const char *path, struct gm_bu
     gm_buf_init(&ids, SIZE_MAX);
     enum gm_status status = gm_tokenizer_encode(tokenizer, part, begins, &ids, err);
     for (size_t at = 0; status == GM_OK && at < ids.size_bytes; at += ID_BYTES)
-        status = window_add(r, path, gm_load_u32(ids.data + at), err);
+        status = window_token_add(r, path, gm_load_u32(ids.data + at), err);
     gm_buf_fini(&ids);
     text->size_bytes -= part.size_bytes;
     memmove(text->data, text->data + part.size_bytes, text->size_bytes);
@@ -130,11 +130,11 @@ static enum gm_status plain_read(struct reading *r, struct gm_text_file *file, s
             GM_TRY(gm_text_file_read(file, text, err));
             ends = text->size_bytes == before;
         }
-        GM_TRY(part_add(r, path, text, ids->size_bytes == 0, ends, err));
+        GM_TRY(text_chunk_tokenize(r, path, text, ids->size_bytes == 0, ends, err));
     }
     if (ids->size_bytes > 0 && end != GM_TOKEN_NONE &&
         gm_load_u32(ids->data + ids->size_bytes - ID_BYTES) != end)
-        GM_TRY(window_add(r, path, end, err));
+        GM_TRY(window_token_add(r, path, end, err));
     return window_emit(r, path, err);
 }
 
@@ -169,7 +169,7 @@ static enum gm_status field_read(struct reading *r, const struct gm_dataset *dat
         for (uint64_t at = 0; at < some; at += width) {
             uint8_t id[ID_BYTES] = {0};
             memcpy(id, piece + at, width);
-            GM_TRY(window_add(r, r->source->pattern, gm_load_u32(id), err));
+            GM_TRY(window_token_add(r, r->source->pattern, gm_load_u32(id), err));
         }
     }
     return window_emit(r, r->source->pattern, err);
@@ -222,7 +222,8 @@ static enum gm_status record_encode(struct reading *r, struct gm_example *exampl
         example->document = read->kind == GM_RECORD_TEXT;
         r->label_classes |= read->label_class;
         if (read->label_zero && r->label_zero.status == GM_OK)
-            (void)gm_error_at(&r->label_zero, gm_record_mark_refuse("label", "0", &r->label_zero),
+            (void)gm_error_at(&r->label_zero,
+                              gm_record_bad_example_refuse("label", "0", &r->label_zero),
                               "%s:%" PRIu64, example->path, example->line);
         if (example->document || read->tokens.ids.size_bytes == 0)
             return GM_OK;
@@ -231,7 +232,7 @@ static enum gm_status record_encode(struct reading *r, struct gm_example *exampl
         return GM_OK;
     GM_TRY(gm_record_reader_encode(r->prompts, example->record, &example->prompt, err));
     if (json_is_object(json_array_get(example->prompt->prompt, 0)))
-        example->turn_end = gm_record_reader_turn_end(r->prompts);
+        example->turn_end = gm_record_reader_turn_end_token(r->prompts);
     return GM_OK;
 }
 
@@ -252,7 +253,7 @@ struct gm_token_run gm_example_answer(const struct gm_example *example)
 {
     const struct gm_sample_tokens *tokens = example->sides[0];
     const struct gm_buf *asked = example->prompt != NULL ? &example->prompt->tokens.ids : NULL;
-    size_t from = gm_record_prompt_tokens(tokens), to = tokens->learned.size_bytes;
+    size_t from = gm_record_prompt_token_count(tokens), to = tokens->learned.size_bytes;
     if (asked != NULL && asked->size_bytes < tokens->ids.size_bytes &&
         memcmp(asked->data, tokens->ids.data, asked->size_bytes) == 0)
         from = asked->size_bytes / ID_BYTES;
@@ -413,8 +414,8 @@ static enum gm_status files_read(struct reading *r, struct gm_error *err)
     if (source->asks)
         GM_TRY(gm_record_reader_new(&options, &r->prompts, err));
     GM_TRY(gm_files_find(source->pattern, &files, err));
-    enum gm_status status =
-        gm_records_draw_begin(&files, source->columns, source->subset, source->stop, &r->draw, err);
+    enum gm_status status = gm_records_sampling_begin(&files, source->columns, source->subset,
+                                                      source->stop, &r->draw, err);
     for (size_t i = 0; i < files.count && status == GM_OK; i++)
         status = file_read(r, files.paths[i], err);
     gm_files_fini(&files);
@@ -430,9 +431,9 @@ static void warnings_add(const struct reading *r, struct gm_warnings *warnings)
     gm_buf_init(&notes, SIZE_MAX);
     /* The notes about unused columns are skipped if reward functions read those columns. */
     if (r->samples != NULL && !r->source->rewarded)
-        gm_record_reader_notes(r->samples, &notes);
+        gm_record_reader_warnings_write(r->samples, &notes);
     else if (r->prompts != NULL)
-        gm_record_reader_notes(r->prompts, &notes);
+        gm_record_reader_warnings_write(r->prompts, &notes);
     gm_buf_append(&notes, "", 1);
     const char *line = notes.status == GM_OK ? strtok_r((char *)notes.data, "\n", &rest) : NULL;
     for (; line != NULL; line = strtok_r(NULL, "\n", &rest))

@@ -227,7 +227,7 @@ static void program_build(const struct arrays *a, struct gm_builder *builder, gm
 }
 
 /* Compiles the model for the device, loads the trained weights, and tests it with one run. */
-static enum gm_status device_try(void *ctx, struct gm_devices *one, struct gm_error *err)
+static enum gm_status model_try_on_device(void *ctx, struct gm_devices *one, struct gm_error *err)
 {
     struct arrays *a = ctx;
     struct gm_program *program;
@@ -258,11 +258,12 @@ static enum gm_status device_open(struct arrays *a, struct gm_error *err)
 {
     struct gm_call *call = a->call;
     struct gm_devices one = {.count = 0};
-    GM_TRY(gm_gpu_choose(&call->args, gm_call_device_notices(call), device_try, a, &one, err));
+    GM_TRY(gm_gpu_choose(&call->args, gm_call_device_notices(call), model_try_on_device, a, &one,
+                         err));
     if (one.count == 0)
         GM_TRY(gm_device_from_args(&call->args, gm_call_device_notes(call), &one.devices[0], err));
     a->device = one.devices[0];
-    return one.count == 0 ? device_try(a, &one, err) : GM_OK;
+    return one.count == 0 ? model_try_on_device(a, &one, err) : GM_OK;
 }
 
 static enum gm_status group_score(struct arrays *a, uint64_t index, struct score *out,
@@ -285,12 +286,13 @@ static enum gm_status group_score(struct arrays *a, uint64_t index, struct score
     return GM_OK;
 }
 
-static enum gm_status pass_run(struct arrays *a, int model, struct gm_error *err)
+static enum gm_status model_score(struct arrays *a, int model, struct gm_error *err)
 {
     for (uint64_t done = 0;; done++) {
-        gm_call_event(a->call, json_pack("{s:s, s:s, s:I, s:I}", "event", "progress", "model",
-                                         model == RESULT ? "result" : "base", "done",
-                                         (json_int_t)done, "records", (json_int_t)a->group_count));
+        gm_call_event_emit(a->call,
+                           json_pack("{s:s, s:s, s:I, s:I}", "event", "progress", "model",
+                                     model == RESULT ? "result" : "base", "done", (json_int_t)done,
+                                     "records", (json_int_t)a->group_count));
         if (done == a->group_count)
             return GM_OK;
         if (atomic_load(a->call->cancelled))
@@ -351,9 +353,9 @@ static enum gm_status models_compare(struct arrays *a, struct gm_error *err)
     if (a->summary == NULL || a->words == NULL || a->scores[RESULT] == NULL ||
         a->scores[BASE] == NULL)
         return gm_error_no_memory(err);
-    GM_TRY(pass_run(a, RESULT, err));
+    GM_TRY(model_score(a, RESULT, err));
     GM_TRY(gm_exported_run_load(&a->run, a->weights[BASE], err));
-    GM_TRY(pass_run(a, BASE, err));
+    GM_TRY(model_score(a, BASE, err));
     for (uint64_t i = 0; i < a->group_count; i++)
         GM_TRY(line_add(a, i, err));
     a->result = json_pack("{s:o, s:o, s:s, s:s, s:I}", "model", gm_value_text(a->model), "base",
@@ -393,14 +395,16 @@ static enum gm_status job_evaluate(struct arrays *a, const char *path, struct gm
     char *text = NULL;
     GM_TRY(job_read(a, path, &text, err));
     source.text = text;
-    const enum gm_status status = gm_outline_use(a->call, &source, composed_job_evaluate, a, err);
+    const enum gm_status status =
+        gm_job_outline_visit(a->call, &source, composed_job_evaluate, a, err);
     gm_mem_free(text);
     return status;
 }
 
-enum gm_status gm_eval_exported(struct gm_call *call, const struct gm_eval_operands *given,
-                                gm_eval_line_fn *write, void *ctx, json_t **out,
-                                struct gm_error *err)
+enum gm_status gm_eval_exported_model_run(struct gm_call *call,
+                                          const struct gm_eval_operands *given,
+                                          gm_eval_line_fn *write, void *ctx, json_t **out,
+                                          struct gm_error *err)
 {
     const uint64_t start_ns = gm_clock_monotonic_ns();
     struct arrays a = {.call = call, .model = given->model, .write = write, .ctx = ctx};

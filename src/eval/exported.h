@@ -13,8 +13,9 @@ typedef enum gm_status gm_eval_line_fn(void *ctx, const json_t *line, struct gm_
 
 /* Evaluates an exported model, and sets *out to the JSON result, which the caller frees. `write`
    may be NULL. */
-enum gm_status gm_eval_exported(struct gm_call *call, const struct gm_eval_operands *given,
-                                gm_eval_line_fn *write, void *ctx, json_t **out,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_eval_exported_model_run(struct gm_call *call,
+                                          const struct gm_eval_operands *given,
+                                          gm_eval_line_fn *write, void *ctx, json_t **out,
+                                          struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -12,8 +12,8 @@
 #include "eval/eval.h"
 #include "train/run/data_options.h"
 
-const char *gm_eval_place_path(const struct gm_eval *eval, enum gm_eval_place place,
-                               const char *name, char out[static GM_PATH_MAX])
+const char *gm_eval_candidate_path(const struct gm_eval *eval, enum gm_eval_place place,
+                                   const char *name, char out[static GM_PATH_MAX])
 {
     static const char *const steps[] = {[GM_PLACE_BESIDE_RESULT] = "/../",
                                         [GM_PLACE_CURRENT] = "",
@@ -26,7 +26,7 @@ const char *gm_eval_place_path(const struct gm_eval *eval, enum gm_eval_place pl
 
 /* ---- pipes ---- */
 
-static bool names_stdin(const char *data)
+static bool is_stdin_path(const char *data)
 {
     return strcmp(data, "-") == 0 || strcmp(data, "/dev/stdin") == 0;
 }
@@ -34,7 +34,7 @@ static bool names_stdin(const char *data)
 static bool is_pipe(const char *data)
 {
     struct gm_file_info info;
-    return names_stdin(data) ||
+    return is_stdin_path(data) ||
            (gm_path_info(data, &info, NULL) == GM_OK && info.kind == GM_KIND_PIPE);
 }
 
@@ -55,13 +55,13 @@ static enum gm_status pipe_copy(const struct gm_eval *eval, const char *data, co
                                 struct gm_error *err)
 {
     struct gm_file *from, *to = NULL;
-    GM_TRY(names_stdin(data) ? gm_file_open_stdin(data, &from, err)
-                             : gm_file_open(data, GM_FILE_READ, &from, err));
+    GM_TRY(is_stdin_path(data) ? gm_file_open_stdin(data, &from, err)
+                               : gm_file_open(data, GM_FILE_READ, &from, err));
     enum gm_status status = gm_file_open(path, GM_FILE_WRITE | GM_FILE_NEW, &to, err);
     if (status == GM_OK)
         status = bytes_copy(eval, from, to, err);
     if (status == GM_OK)
-        status = gm_file_finish(&to, err);
+        status = gm_file_close_checked(&to, err);
     gm_file_close(&to);
     gm_file_close(&from);
     return status;

@@ -20,12 +20,12 @@ static struct gm_bytes part_of(struct gm_bytes text, size_t from, size_t to)
     return to > from ? (struct gm_bytes){text.data + from, to - from} : bytes_of("");
 }
 
-static void append(struct gm_buf *out, struct gm_bytes text)
+static void text_append(struct gm_buf *out, struct gm_bytes text)
 {
     gm_buf_append(out, text.data, text.size_bytes);
 }
 
-static bool has_at(struct gm_bytes text, size_t at, struct gm_bytes word)
+static bool has_word_at(struct gm_bytes text, size_t at, struct gm_bytes word)
 {
     return at + word.size_bytes <= text.size_bytes &&
            (word.size_bytes == 0 || memcmp(text.data + at, word.data, word.size_bytes) == 0);
@@ -33,26 +33,26 @@ static bool has_at(struct gm_bytes text, size_t at, struct gm_bytes word)
 
 /* Returns the offset of `word` in `text` from `at` on, or the size of the text if it is not
    found. */
-static size_t find(struct gm_bytes text, size_t at, struct gm_bytes word)
+static size_t word_find(struct gm_bytes text, size_t at, struct gm_bytes word)
 {
-    while (at < text.size_bytes && !has_at(text, at, word))
+    while (at < text.size_bytes && !has_word_at(text, at, word))
         at++;
     return at;
 }
 
-static bool is_among(struct gm_bytes text, size_t at, const char *characters)
+static bool is_char_among(struct gm_bytes text, size_t at, const char *characters)
 {
     return at < text.size_bytes && text.data[at] != 0 && strchr(characters, text.data[at]) != NULL;
 }
 
 static bool is_digit(struct gm_bytes text, size_t at)
 {
-    return is_among(text, at, "0123456789");
+    return is_char_among(text, at, "0123456789");
 }
 
-static size_t skip(struct gm_bytes text, size_t at, const char *characters)
+static size_t chars_skip(struct gm_bytes text, size_t at, const char *characters)
 {
-    while (is_among(text, at, characters))
+    while (is_char_among(text, at, characters))
         at++;
     return at;
 }
@@ -88,9 +88,9 @@ enum gm_status gm_matching_pattern_set(struct gm_matching *matching, const char 
 
 /* Returns the offset after whichever of `words` occurs at `at`, or `at` if none does. The list ends
    with NULL. */
-static size_t skip_one(struct gm_bytes text, size_t at, const char *const *words)
+static size_t any_word_skip(struct gm_bytes text, size_t at, const char *const *words)
 {
-    while (*words != NULL && !has_at(text, at, bytes_of(*words)))
+    while (*words != NULL && !has_word_at(text, at, bytes_of(*words)))
         words++;
     return at + (*words != NULL ? strlen(*words) : 0);
 }
@@ -100,8 +100,8 @@ static size_t sign_end(struct gm_bytes text, size_t from)
 {
     static const char *const signs[] = {"-", "−", NULL};
     static const char *const currencies[] = {"$", "\\$", "€", "£", "¥", NULL};
-    const size_t at = skip_one(text, from, signs);
-    return at > from ? skip_one(text, at, currencies) : from;
+    const size_t at = any_word_skip(text, from, signs);
+    return at > from ? any_word_skip(text, at, currencies) : from;
 }
 
 /* Returns where the number at `from` ends, or `from` if there is none. A sign or a point right
@@ -117,12 +117,12 @@ static size_t number_end(struct gm_bytes text, size_t from, bool fractions)
     if (attached && !is_digit(text, from))
         return from;
     const size_t first = sign_end(text, from);
-    size_t at = skip(text, first, "0123456789");
-    for (size_t group; at > first && (group = skip_one(text, at, commas)) > at &&
-                       skip(text, group, "0123456789") == group + 3;)
+    size_t at = chars_skip(text, first, "0123456789");
+    for (size_t group; at > first && (group = any_word_skip(text, at, commas)) > at &&
+                       chars_skip(text, group, "0123456789") == group + 3;)
         at = group + 3;
-    if (is_among(text, at, fractions && at > first ? "./" : ".") && is_digit(text, at + 1))
-        at = skip(text, at + 1, "0123456789");
+    if (is_char_among(text, at, fractions && at > first ? "./" : ".") && is_digit(text, at + 1))
+        at = chars_skip(text, at + 1, "0123456789");
     return at > first ? at : from;
 }
 
@@ -142,9 +142,10 @@ static size_t word_end(struct gm_bytes text, size_t at)
    \boxed{\frac{1}{2}} is read whole. */
 static size_t text_end(struct gm_bytes text, size_t at, struct gm_bytes after)
 {
-    if (!is_among(after, 0, "}"))
-        return find(text, at, after.size_bytes > 0 ? after : bytes_of("\n"));
-    for (size_t depth = 0; at < text.size_bytes && (depth > 0 || !has_at(text, at, after)); at++) {
+    if (!is_char_among(after, 0, "}"))
+        return word_find(text, at, after.size_bytes > 0 ? after : bytes_of("\n"));
+    for (size_t depth = 0; at < text.size_bytes && (depth > 0 || !has_word_at(text, at, after));
+         at++) {
         depth += text.data[at] == '{';
         depth -= text.data[at] == '}' && depth > 0;
     }
@@ -160,16 +161,16 @@ static bool slot_find(const struct gm_matching *matching, struct gm_bytes text,
     static const char spaces[] = " \t\r\n", marks[] = " \t\r\n*$(\"'`";
     const enum gm_match_slot slot = matching->slot;
     /* In a pattern such as "{number}/10", the slash is not part of the number. */
-    const bool fractions = !is_among(matching->after, 0, "/");
+    const bool fractions = !is_char_among(matching->after, 0, "/");
     bool found = false;
-    for (size_t at = 0; (at = find(text, at, matching->before)) < text.size_bytes;) {
-        const size_t from =
-            skip(text, at + matching->before.size_bytes, slot == GM_SLOT_TEXT ? spaces : marks);
+    for (size_t at = 0; (at = word_find(text, at, matching->before)) < text.size_bytes;) {
+        const size_t from = chars_skip(text, at + matching->before.size_bytes,
+                                       slot == GM_SLOT_TEXT ? spaces : marks);
         const size_t to = slot == GM_SLOT_TEXT   ? text_end(text, from, matching->after)
                           : slot == GM_SLOT_WORD ? word_end(text, from)
                                                  : number_end(text, from, fractions);
-        const size_t next = skip(text, to, spaces);
-        const bool fits = to > from && has_at(text, next, matching->after);
+        const size_t next = chars_skip(text, to, spaces);
+        const bool fits = to > from && has_word_at(text, next, matching->after);
         if (fits)
             *out = gm_chat_trim(part_of(text, from, to));
         found |= fits;
@@ -186,14 +187,15 @@ static bool slot_find(const struct gm_matching *matching, struct gm_bytes text,
 static void number_append(struct gm_buf *out, struct gm_bytes number)
 {
     const size_t sign = sign_end(number, 0);
-    const size_t from = skip(number, sign, "0{,}"), point = find(number, 0, bytes_of("."));
+    const size_t from = chars_skip(number, sign, "0{,}"),
+                 point = word_find(number, 0, bytes_of("."));
     size_t to = number.size_bytes;
-    while (to > point && is_among(number, to - 1, "0."))
+    while (to > point && is_char_among(number, to - 1, "0."))
         to--;
     gm_buf_append(out, "-", from < to && sign > 0);
-    gm_buf_append(out, "0", from >= point || is_among(number, from, "/"));
+    gm_buf_append(out, "0", from >= point || is_char_among(number, from, "/"));
     for (size_t i = from; i < to; i++)
-        gm_buf_append(out, number.data + i, !is_among(number, i, "{,}"));
+        gm_buf_append(out, number.data + i, !is_char_among(number, i, "{,}"));
 }
 
 /* ---- case and punctuation ---- */
@@ -223,17 +225,17 @@ static void unpunctuated_append(struct gm_buf *out, struct gm_bytes text)
             spaced = out->size_bytes > before;
         } else if (numeric || !gm_char_is_punctuation(code)) {
             gm_buf_append(out, " ", spaced);
-            append(out, part_of(text, at, next));
+            text_append(out, part_of(text, at, next));
             spaced = false;
         }
     }
     if (out->size_bytes == before)
-        append(out, text);
+        text_append(out, text);
 }
 
 /* Appends the normalized answer. Returns false if a model's answer lacks the pattern. */
-static bool folded_append(const struct gm_matching *matching, struct gm_bytes text, bool reference,
-                          struct gm_buf *out)
+static bool normalized_answer_append(const struct gm_matching *matching, struct gm_bytes text,
+                                     bool reference, struct gm_buf *out)
 {
     if (matching->slot != GM_SLOT_NONE && !slot_find(matching, text, &text) && !reference)
         return false;
@@ -243,7 +245,7 @@ static bool folded_append(const struct gm_matching *matching, struct gm_bytes te
     else if (matching->ignores_punctuation)
         unpunctuated_append(out, text);
     else
-        append(out, text);
+        text_append(out, text);
     return true;
 }
 
@@ -253,8 +255,8 @@ static bool prose_append(struct gm_matching matching, struct gm_bytes text, bool
     struct gm_buf rooms[3];
     matching.before = case_fold_if_ignored(&matching, matching.before, &rooms[0]);
     matching.after = case_fold_if_ignored(&matching, matching.after, &rooms[1]);
-    const bool found =
-        folded_append(&matching, case_fold_if_ignored(&matching, text, &rooms[2]), reference, out);
+    const bool found = normalized_answer_append(
+        &matching, case_fold_if_ignored(&matching, text, &rooms[2]), reference, out);
     for (int i = 0; i < 3; i++) {
         out->status = out->status == GM_OK ? rooms[i].status : out->status;
         gm_buf_fini(&rooms[i]);
@@ -286,25 +288,25 @@ static void canonical_append(struct gm_buf *out, json_t *value)
     json_decref(numbers_unify(value));
     char *text = json_dumps(value, JSON_SORT_KEYS | JSON_COMPACT);
     if (text != NULL)
-        append(out, bytes_of(text));
+        text_append(out, bytes_of(text));
     else
         out->status = GM_NO_MEMORY;
     gm_mem_free(text);
 }
 
 /* Moves the tool calls between literal <tool_call> tags to `calls`, and the rest to `prose`. */
-static void calls_take(struct gm_bytes text, json_t *calls, struct gm_buf *prose)
+static void tool_calls_extract(struct gm_bytes text, json_t *calls, struct gm_buf *prose)
 {
     const struct gm_bytes open = bytes_of("<tool_call>"), close = bytes_of("</tool_call>");
     size_t at = 0;
     for (size_t begin, end;
-         (end = find(text, begin = find(text, at, open), close)) < text.size_bytes;
+         (end = word_find(text, begin = word_find(text, at, open), close)) < text.size_bytes;
          at = end + close.size_bytes) {
         const bool read =
             gm_tool_calls_read(part_of(text, begin + open.size_bytes, end), NULL, calls);
-        append(prose, part_of(text, at, read ? begin : end + close.size_bytes));
+        text_append(prose, part_of(text, at, read ? begin : end + close.size_bytes));
     }
-    append(prose, part_of(text, at, text.size_bytes));
+    text_append(prose, part_of(text, at, text.size_bytes));
 }
 
 /* Handles a tool call that is bare JSON, as Llama 3 writes it. It is canonicalized but stays text,
@@ -323,10 +325,10 @@ static bool bare_call_append(struct gm_buf *out, struct gm_bytes text)
 
 /* ---- messages ---- */
 
-static struct gm_bytes after_reasoning(struct gm_bytes content)
+static struct gm_bytes text_after_reasoning(struct gm_bytes content)
 {
     const struct gm_bytes mark = bytes_of("</think>");
-    for (size_t at; (at = find(content, 0, mark)) < content.size_bytes;)
+    for (size_t at; (at = word_find(content, 0, mark)) < content.size_bytes;)
         content = part_of(content, at + mark.size_bytes, content.size_bytes);
     return content;
 }
@@ -341,7 +343,8 @@ json_t *gm_matching_answer_normalize(const struct gm_matching *matching, const j
     struct gm_buf prose, out;
     gm_buf_init(&prose, SIZE_MAX);
     gm_buf_init(&out, SIZE_MAX);
-    calls_take(after_reasoning(gm_json_bytes(json_object_get(message, "content"))), calls, &prose);
+    tool_calls_extract(text_after_reasoning(gm_json_bytes(json_object_get(message, "content"))),
+                       calls, &prose);
     const struct gm_bytes text = gm_chat_trim(part_of(gm_buf_view(&prose), 0, prose.size_bytes));
     const bool has_calls = json_array_size(calls) > 0;
     const bool found =

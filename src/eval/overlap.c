@@ -17,19 +17,19 @@
 /* Larger training data is searched only with --training-data, since tokenizing it takes minutes. */
 enum { SEARCHED_BYTES_MAX = 128 << 20 };
 
-static struct gm_eval_mark *marks_of(const struct gm_eval *eval)
+static struct gm_eval_mark *overlap_marks(const struct gm_eval *eval)
 {
     return (struct gm_eval_mark *)(void *)eval->marks.data;
 }
 
-static size_t mark_count(const struct gm_eval *eval)
+static size_t overlap_mark_count(const struct gm_eval *eval)
 {
     return eval->marks.size_bytes / sizeof(struct gm_eval_mark);
 }
 
-const struct gm_eval_mark *gm_eval_mark_at(const struct gm_eval *eval, uint64_t index)
+const struct gm_eval_mark *gm_eval_overlap_mark_at(const struct gm_eval *eval, uint64_t index)
 {
-    return index < mark_count(eval) ? &marks_of(eval)[index] : NULL;
+    return index < overlap_mark_count(eval) ? &overlap_marks(eval)[index] : NULL;
 }
 
 /* ---- digests ---- */
@@ -56,7 +56,8 @@ static uint64_t trained_tokens_hash(const struct gm_eval *eval, const struct gm_
     if (!compares_prompts(eval))
         return digest_add(0, sample->ids.data, sample->ids.size_bytes);
     if (example->prompt == NULL)
-        return digest_add(0, sample->ids.data, gm_record_prompt_tokens(sample) * sizeof(uint32_t));
+        return digest_add(0, sample->ids.data,
+                          gm_record_prompt_token_count(sample) * sizeof(uint32_t));
     return digest_add(0, example->prompt->tokens.ids.data, example->prompt->tokens.ids.size_bytes);
 }
 
@@ -64,7 +65,7 @@ enum gm_status gm_eval_example_hash_add(struct gm_eval *eval, const struct gm_ex
                                         struct gm_error *err)
 {
     struct gm_eval_mark mark = {.lesson = trained_tokens_hash(eval, example),
-                                .index = mark_count(eval)};
+                                .index = overlap_mark_count(eval)};
     mark.digest = mark.lesson;
     for (int i = 0; i < 2 && example->sides[i] != NULL; i++) {
         const struct gm_sample_tokens *side = example->sides[i];
@@ -75,7 +76,7 @@ enum gm_status gm_eval_example_hash_add(struct gm_eval *eval, const struct gm_ex
     return eval->marks.status == GM_OK ? GM_OK : gm_error_no_memory(err);
 }
 
-static int order_of(uint64_t a, uint64_t b)
+static int u64_compare(uint64_t a, uint64_t b)
 {
     return (a > b) - (a < b);
 }
@@ -83,13 +84,13 @@ static int order_of(uint64_t a, uint64_t b)
 static int indices_compare(const void *left, const void *right)
 {
     const struct gm_eval_mark *a = left, *b = right;
-    return order_of(a->index, b->index);
+    return u64_compare(a->index, b->index);
 }
 
 static int trained_hashes_compare(const void *left, const void *right)
 {
     const struct gm_eval_mark *a = left, *b = right;
-    return order_of(a->lesson, b->lesson);
+    return u64_compare(a->lesson, b->lesson);
 }
 
 /* Sorts by `lesson`, the hash of the trained tokens, and then by `digest`. Duplicates agree in
@@ -99,7 +100,7 @@ static int marks_compare(const void *left, const void *right)
     const struct gm_eval_mark *a = left, *b = right;
     if (a->lesson != b->lesson)
         return trained_hashes_compare(a, b);
-    return a->digest != b->digest ? order_of(a->digest, b->digest) : indices_compare(a, b);
+    return a->digest != b->digest ? u64_compare(a->digest, b->digest) : indices_compare(a, b);
 }
 
 /* ---- finding the training files ---- */
@@ -114,7 +115,7 @@ struct search {
 };
 
 /* Returns the name of an input in the job's record if it is a training data file, or else NULL. */
-static const char *training_name(json_t *input, json_int_t *size_bytes)
+static const char *training_file_name(json_t *input, json_int_t *size_bytes)
 {
     const char *name, *role;
     return json_unpack(input, "{s:s, s:{s:s, s:I}}", "name", &name, "annotations", "role", &role,
@@ -124,7 +125,7 @@ static const char *training_name(json_t *input, json_int_t *size_bytes)
                : NULL;
 }
 
-static void file_try(struct search *search, const char *path)
+static void file_add_if_training_data(struct search *search, const char *path)
 {
     const struct gm_eval *eval = search->eval;
     char key[32];
@@ -142,19 +143,19 @@ static void file_try(struct search *search, const char *path)
     gm_mem_free(pattern);
 }
 
-static void pattern_try(struct search *search, const char *pattern)
+static void pattern_matches_search(struct search *search, const char *pattern)
 {
     struct gm_files files;
     if (gm_files_find(pattern, &files, NULL) != GM_OK)
         return;
     for (size_t i = 0; i < files.count; i++)
-        file_try(search, files.paths[i]);
+        file_add_if_training_data(search, files.paths[i]);
     gm_files_fini(&files);
 }
 
 /* Looks for the training files under `folder`. The job's patterns are untrusted, so those with
    "**", which would walk a whole tree, are skipped. */
-static void folder_try(struct search *search, const char *folder)
+static void folder_training_files_search(struct search *search, const char *folder)
 {
     const struct gm_result_job *made = &search->eval->made;
     const json_t *paths = gm_result_job_field(made, "data", "path");
@@ -166,13 +167,13 @@ static void folder_try(struct search *search, const char *folder)
         if (given == NULL || strstr(given, "**") != NULL || strchr(given, '\n') != NULL)
             continue;
         (void)snprintf(path, sizeof path, "%s/%s", escaped, given);
-        pattern_try(search, path);
+        pattern_matches_search(search, path);
     }
     gm_mem_free(escaped);
     for (size_t i = 0; i < json_array_size(made->record.inputs); i++) {
-        const char *name = training_name(json_array_get(made->record.inputs, i), &size_bytes);
+        const char *name = training_file_name(json_array_get(made->record.inputs, i), &size_bytes);
         if (name != NULL && snprintf(path, sizeof path, "%s/%s", folder, name) > 0)
-            file_try(search, path);
+            file_add_if_training_data(search, path);
     }
 }
 
@@ -184,17 +185,17 @@ static void files_search(struct search *search)
     struct gm_files files;
     char path[GM_PATH_MAX];
     for (enum gm_eval_place place = 0; place < GM_PLACE_COUNT; place++)
-        folder_try(search, gm_eval_place_path(eval, place, ".", path));
+        folder_training_files_search(search, gm_eval_candidate_path(eval, place, ".", path));
     if (gm_files_find(eval->pattern, &files, NULL) != GM_OK)
         return;
     char *folder = gm_path_folder(files.paths[0]);
     for (int up = 0; folder != NULL && up < 2; up++) {
         (void)snprintf(path, sizeof path, "%s%s", folder, up > 0 ? "/.." : "");
-        folder_try(search, path);
+        folder_training_files_search(search, path);
     }
     gm_mem_free(folder);
     gm_files_fini(&files);
-    pattern_try(search, eval->pattern);
+    pattern_matches_search(search, eval->pattern);
 }
 
 /* Returns an allocated pattern of the training files that match the recorded digests, or NULL. */
@@ -204,7 +205,7 @@ static char *training_files_find(const struct gm_eval *eval)
     struct search search = {.eval = eval, .found = json_object()};
     json_int_t size_bytes;
     for (size_t i = 0; i < json_array_size(inputs); i++) {
-        if (training_name(json_array_get(inputs, i), &size_bytes) == NULL)
+        if (training_file_name(json_array_get(inputs, i), &size_bytes) == NULL)
             continue;
         search.listed++;
         search.size_bytes += gm_u64_min((uint64_t)size_bytes, UINT32_MAX);
@@ -236,9 +237,9 @@ static enum gm_status trained_example_mark(void *ctx, const struct gm_example *e
 {
     struct gm_eval *eval = ctx;
     const struct gm_eval_mark key = {.lesson = trained_tokens_hash(eval, example)};
-    struct gm_eval_mark *marks = marks_of(eval), *end = marks + mark_count(eval);
+    struct gm_eval_mark *marks = overlap_marks(eval), *end = marks + overlap_mark_count(eval);
     struct gm_eval_mark *at =
-        bsearch(&key, marks, mark_count(eval), sizeof key, trained_hashes_compare);
+        bsearch(&key, marks, overlap_mark_count(eval), sizeof key, trained_hashes_compare);
     (void)err;
     if (at == NULL || at->trained)
         return GM_OK;
@@ -251,7 +252,8 @@ static enum gm_status trained_example_mark(void *ctx, const struct gm_example *e
 
 /* Reads the training data and marks the examples that occur in it. It is read with the training
    job's columns, but with the evaluation's prompt settings. */
-static enum gm_status training_read(struct gm_eval *eval, const char *pattern, struct gm_error *err)
+static enum gm_status trained_examples_mark(struct gm_eval *eval, const char *pattern,
+                                            struct gm_error *err)
 {
     const struct gm_example_source *own = &eval->source;
     const bool known = eval->made.source != GM_RESULT_UNKNOWN, prompts = compares_prompts(eval);
@@ -283,16 +285,17 @@ static enum gm_status training_read(struct gm_eval *eval, const char *pattern, s
 }
 
 /* Searches the training data for overlap. An error is fatal only if the user named the files. */
-static enum gm_status training_search(struct gm_eval *eval, struct gm_error *err)
+static enum gm_status training_overlap_search(struct gm_eval *eval, struct gm_error *err)
 {
     const char *given = gm_args_value(&eval->call->args, "--training-data");
     struct gm_error why;
     if (given != NULL) {
-        const enum gm_status status = training_read(eval, given, err);
+        const enum gm_status status = trained_examples_mark(eval, given, err);
         return status == GM_OK ? GM_OK : gm_error_at(err, status, "--training-data");
     }
     char *pattern = training_files_find(eval);
-    const enum gm_status status = pattern != NULL ? training_read(eval, pattern, &why) : GM_OK;
+    const enum gm_status status =
+        pattern != NULL ? trained_examples_mark(eval, pattern, &why) : GM_OK;
     gm_mem_free(pattern);
     if (status == GM_CANCELLED)
         return gm_error_set(err, status, "%s", why.text);
@@ -307,7 +310,7 @@ static enum gm_status training_search(struct gm_eval *eval, struct gm_error *err
 /* `paths` is a job's pattern, or its list of them. A record keeps only the last part of an absolute
    path, so a wildcard without a folder may be about any folder, and says nothing about this one.
    NOLINTNEXTLINE(misc-no-recursion): as deep as the parser */
-static void names_warn(const struct gm_eval *eval, const json_t *paths)
+static void same_file_names_warn(const struct gm_eval *eval, const json_t *paths)
 {
     const char *trained = json_string_value(paths);
     if (trained != NULL && (strchr(trained, '/') != NULL || strpbrk(trained, "*?[") == NULL) &&
@@ -317,12 +320,12 @@ static void names_warn(const struct gm_eval *eval, const json_t *paths)
                     "a gain on them means little",
                     trained);
     for (size_t i = 0; i < json_array_size(paths); i++)
-        names_warn(eval, json_array_get(paths, i));
+        same_file_names_warn(eval, json_array_get(paths, i));
 }
 
 /* Warns if the model was trained on the evaluation's data. File names are compared only as a
    fallback, when the training data itself could not be searched. */
-static void training_warn(const struct gm_eval *eval)
+static void training_overlap_warn(const struct gm_eval *eval)
 {
     const struct gm_eval_counts *counts = &eval->counts;
     const char *file =
@@ -340,22 +343,22 @@ static void training_warn(const struct gm_eval *eval)
                     (unsigned long long)counts->trained, (unsigned long long)counts->examples,
                     counts->trained == 1 ? "is" : "are");
     else if (!counts->searched)
-        names_warn(eval, gm_result_job_field(&eval->made, "data", "path"));
+        same_file_names_warn(eval, gm_result_job_field(&eval->made, "data", "path"));
 }
 
 enum gm_status gm_eval_overlap_find(struct gm_eval *eval, struct gm_error *err)
 {
-    struct gm_eval_mark *marks = marks_of(eval);
+    struct gm_eval_mark *marks = overlap_marks(eval);
     struct gm_eval_counts *counts = &eval->counts;
-    qsort(marks, mark_count(eval), sizeof *marks, marks_compare);
-    for (size_t i = 0; i < mark_count(eval); i++) {
+    qsort(marks, overlap_mark_count(eval), sizeof *marks, marks_compare);
+    for (size_t i = 0; i < overlap_mark_count(eval); i++) {
         const bool repeats = i > 0 && marks[i].digest == marks[i - 1].digest;
         marks[i].first = repeats ? marks[i - 1].first : marks[i].index;
         counts->repeated += repeats;
     }
-    GM_TRY(training_search(eval, err));
-    qsort(marks, mark_count(eval), sizeof *marks, indices_compare);
-    training_warn(eval);
+    GM_TRY(training_overlap_search(eval, err));
+    qsort(marks, overlap_mark_count(eval), sizeof *marks, indices_compare);
+    training_overlap_warn(eval);
     if (counts->repeated > 0)
         gm_call_log(eval->call, GM_LOG_WARN,
                     "%llu of the %llu records repeat%s an earlier one; the intervals count each "

@@ -43,7 +43,7 @@ struct pass {
 };
 
 /* Emits a progress event. If records are both scored and answered, each phase counts half. */
-static void progress_tell(struct pass *pass, uint32_t scored)
+static void progress_event_emit(struct pass *pass, uint32_t scored)
 {
     const struct gm_example_source *source = &pass->eval->source;
     const uint32_t done = !source->asks                       ? scored
@@ -52,9 +52,10 @@ static void progress_tell(struct pass *pass, uint32_t scored)
     if (done == pass->told && scored > 0)
         return;
     pass->told = done;
-    gm_call_event(pass->eval->call, json_pack("{s:s, s:s, s:I, s:I}", "event", "progress", "model",
-                                              pass->name, "done", (json_int_t)pass->first + done,
-                                              "records", (json_int_t)pass->eval->counts.examples));
+    gm_call_event_emit(pass->eval->call,
+                       json_pack("{s:s, s:s, s:I, s:I}", "event", "progress", "model", pass->name,
+                                 "done", (json_int_t)pass->first + done, "records",
+                                 (json_int_t)pass->eval->counts.examples));
 }
 
 /* ---- answers as text ---- */
@@ -71,8 +72,8 @@ static json_t *message_read(const struct pass *pass, uint32_t index, struct gm_t
     struct gm_answer_text text;
     gm_answer_text_init(&text, pass->eval->source.speech, kind, request->tokens, request->count);
     for (size_t i = 0; i < answer.count; i++)
-        gm_answer_text_add(&text, answer.tokens[i]);
-    json_t *message = gm_answer_text_end(&text);
+        gm_answer_text_token_add(&text, answer.tokens[i]);
+    json_t *message = gm_answer_text_to_message(&text);
     gm_answer_text_fini(&text);
     return message;
 }
@@ -108,7 +109,7 @@ static enum gm_status reference_read(struct pass *pass, struct gm_token_run answ
     return failed == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-static void end_add(struct gm_decode_ends *ends, uint32_t token)
+static void end_token_add(struct gm_decode_ends *ends, uint32_t token)
 {
     if (token != GM_TOKEN_NONE && !gm_decode_is_end(ends, token) &&
         ends->count < GM_DECODE_ENDS_MAX)
@@ -145,7 +146,7 @@ static enum gm_status prompt_read(struct pass *pass, const struct gm_example *ex
     for (size_t i = 0; i < count; i++)
         item->prompt[i] = gm_load_u32(ids->data + i * ID_BYTES);
     item->record = json_incref(example->record);
-    end_add(&pass->ends[true], example->turn_end);
+    end_token_add(&pass->ends[true], example->turn_end);
     pass->requests[pass->count] = (struct gm_decode_request){.tokens = item->prompt,
                                                              .count = count,
                                                              .ends = &pass->ends[item->chat],
@@ -194,13 +195,13 @@ static enum gm_status queue_score(struct pass *pass, struct gm_error *err)
         GM_TRY(gm_scorer_step(scorer, err));
         const size_t scored = pass->count * scorer->scored / gm_u64_max(scorer->count, 1);
         if (scored > 0)
-            progress_tell(pass, (uint32_t)scored);
+            progress_event_emit(pass, (uint32_t)scored);
     }
-    progress_tell(pass, pass->count);
+    progress_event_emit(pass, pass->count);
     return GM_OK;
 }
 
-static enum gm_status losses_note(struct item *item, struct gm_error *err)
+static enum gm_status loss_metrics_record(struct item *item, struct gm_error *err)
 {
     const struct gm_score *score = &item->scores[0], *rejected = &item->scores[1];
     const double count = (double)score->targets, margin = rejected->loss - score->loss;
@@ -216,7 +217,7 @@ static enum gm_status losses_note(struct item *item, struct gm_error *err)
     return failed == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-static struct gm_token_run without_end(const struct gm_answer *answer)
+static struct gm_token_run tokens_without_stop_token(const struct gm_answer *answer)
 {
     return (struct gm_token_run){answer->tokens, answer->count - answer->stopped};
 }
@@ -227,13 +228,13 @@ static json_t *outcome_make(const struct pass *pass, const struct gm_answer *ans
     if (pass->episodes != NULL)
         return gm_episode_json(pass->episodes, answer);
     return json_pack("{s:[o], s:s}", "completion",
-                     message_read(pass, answer->number, without_end(answer), false),
+                     message_read(pass, answer->number, tokens_without_stop_token(answer), false),
                      "finish_reason", answer->stopped ? "stop" : "length");
 }
 
 /* Records whether the answer matches the reference. An answer that was cut off counts as wrong. */
-static int match_note(const struct pass *pass, const struct gm_answer *answer,
-                      const json_t *message)
+static int exact_match_record(const struct pass *pass, const struct gm_answer *answer,
+                              const json_t *message)
 {
     const struct item *item = &pass->items[answer->number];
     const json_t *reference = json_object_get(item->about, "compared");
@@ -242,14 +243,16 @@ static int match_note(const struct pass *pass, const struct gm_answer *answer,
     json_t *value = !answer->stopped ? json_null()
                     : pass->episodes != NULL
                         ? gm_matching_answer_normalize(&pass->eval->matching, message, false)
-                        : normalized_answer_read(pass, answer->number, without_end(answer), false);
+                        : normalized_answer_read(pass, answer->number,
+                                                 tokens_without_stop_token(answer), false);
     const int equal = json_equal(value, reference);
     return json_object_update_new(item->figures,
                                   json_pack("{s:o, s:i}", "compared", value, "exact_match", equal));
 }
 
 /* Records a generated answer. In an episode with tool calls, the answer is the last message. */
-static enum gm_status answer_take(void *ctx, const struct gm_answer *answer, struct gm_error *err)
+static enum gm_status generated_answer_record(void *ctx, const struct gm_answer *answer,
+                                              struct gm_error *err)
 {
     struct pass *pass = ctx;
     struct item *item = &pass->items[answer->number];
@@ -263,7 +266,7 @@ static enum gm_status answer_take(void *ctx, const struct gm_answer *answer, str
     if (failed == 0 && pass->episodes != NULL)
         failed = json_object_update(item->figures, outcome);
     if (failed == 0)
-        failed = match_note(pass, answer, message);
+        failed = exact_match_record(pass, answer, message);
     if (failed == 0 && item->rewarded != NULL)
         failed = json_object_update(item->rewarded, outcome) ||
                  json_object_update_new(item->rewarded,
@@ -272,17 +275,17 @@ static enum gm_status answer_take(void *ctx, const struct gm_answer *answer, str
                                                   gm_json_tokens(answer->tokens, answer->count)));
     json_decref(outcome);
     pass->answered++;
-    progress_tell(pass, pass->count);
+    progress_event_emit(pass, pass->count);
     return failed == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
 static enum gm_status episodes_begin(struct pass *pass, struct gm_error *err)
 {
     const struct gm_eval *eval = pass->eval;
-    pass->episodes = gm_episodes_new(&eval->toolset, 0, pass->count, gm_call_tools, eval->call);
+    pass->episodes = gm_episodes_new(&eval->toolset, 0, pass->count, gm_call_tools_run, eval->call);
     if (pass->episodes == NULL)
         return gm_error_no_memory(err);
-    end_add(&pass->ends[true], gm_tool_chat_call_end_token(eval->toolset.chat));
+    end_token_add(&pass->ends[true], gm_tool_chat_call_end_token(eval->toolset.chat));
     for (uint32_t i = 0; i < pass->count; i++) {
         struct gm_episode *episode = &pass->episodes->list[i];
         episode->index = pass->first + i;
@@ -303,7 +306,7 @@ static enum gm_status answers_make(struct pass *pass, struct gm_error *err)
         .weights = model->weights,
         .profile = model->profile,
         .stop = model->stop,
-        .answered = answer_take,
+        .answered = generated_answer_record,
         .ctx = pass,
         .replier = pass->episodes != NULL ? &pass->episodes->replier : NULL};
     (void)gm_workspace_release(&pass->scorer.workspace);
@@ -315,8 +318,8 @@ static enum gm_status answers_make(struct pass *pass, struct gm_error *err)
 
 /* Records an answer's rewards and their weighted sum, "reward". A reward function that does not
    apply to the answer adds nothing. */
-static enum gm_status rewards_note(const struct pass *pass, uint32_t index, const double *rewards,
-                                   struct gm_error *err)
+static enum gm_status answer_rewards_record(const struct pass *pass, uint32_t index,
+                                            const double *rewards, struct gm_error *err)
 {
     json_t *figures = pass->items[index].figures;
     size_t named;
@@ -361,12 +364,12 @@ static enum gm_status rewards_get(struct pass *pass, struct gm_error *err)
     for (uint32_t i = 0; status == GM_OK && i < pass->count; i++)
         status = gm_json_append(answers, json_incref(pass->items[i].rewarded), err);
     if (status == GM_OK)
-        status = gm_call_reward(pass->eval->call,
-                                json_pack("{s:s, s:i, s:i, s:O}", "model", pass->name, "steps", 0,
-                                          "group", 1, "answers", answers),
-                                rewards, pass->count, err);
+        status = gm_call_rewards_compute(pass->eval->call,
+                                         json_pack("{s:s, s:i, s:i, s:O}", "model", pass->name,
+                                                   "steps", 0, "group", 1, "answers", answers),
+                                         rewards, pass->count, err);
     for (uint32_t i = 0; status == GM_OK && i < pass->count; i++)
-        status = rewards_note(pass, i, rewards, err);
+        status = answer_rewards_record(pass, i, rewards, err);
     json_decref(answers);
     gm_mem_free(rewards);
     return status;
@@ -392,7 +395,7 @@ static enum gm_status batch_finish(struct pass *pass, struct gm_error *err)
         return GM_OK;
     GM_TRY(queue_score(pass, err));
     for (uint32_t i = 0; i < pass->count; i++)
-        GM_TRY(losses_note(&pass->items[i], err));
+        GM_TRY(loss_metrics_record(&pass->items[i], err));
     if (pass->eval->source.asks)
         GM_TRY(answers_make(pass, err));
     if (pass->eval->source.rewarded)
@@ -406,7 +409,7 @@ static enum gm_status batch_finish(struct pass *pass, struct gm_error *err)
 static json_t *record_identity_json(const struct gm_eval *eval, const struct gm_example *example,
                                     uint64_t index)
 {
-    const struct gm_eval_mark *mark = gm_eval_mark_at(eval, index);
+    const struct gm_eval_mark *mark = gm_eval_overlap_mark_at(eval, index);
     const bool repeats = mark != NULL && mark->first != index;
     return json_pack("{s:I, s:o, s:o*, s:o*, s:o*}", "index", (json_int_t)index, "file",
                      gm_json_text(example->path, strlen(example->path)), "line",
@@ -415,8 +418,8 @@ static json_t *record_identity_json(const struct gm_eval *eval, const struct gm_
                      mark != NULL && mark->trained ? json_true() : NULL);
 }
 
-static enum gm_status example_take(void *ctx, const struct gm_example *example,
-                                   struct gm_error *err)
+static enum gm_status example_add_to_batch(void *ctx, const struct gm_example *example,
+                                           struct gm_error *err)
 {
     struct pass *pass = ctx;
     struct item *item = &pass->items[pass->count];
@@ -451,13 +454,13 @@ enum gm_status gm_eval_pass_run(const struct gm_eval *eval, const struct gm_scor
     pass->take = take;
     pass->ctx = ctx;
     for (uint32_t i = 0; i < eval->end_count; i++)
-        end_add(&pass->ends[false], eval->ends[i]);
+        end_token_add(&pass->ends[false], eval->ends[i]);
     for (uint32_t i = 0; i < voice->stop_count; i++)
-        end_add(&pass->ends[false], voice->stops[i]);
+        end_token_add(&pass->ends[false], voice->stops[i]);
     pass->ends[true] = pass->ends[false];
     gm_scorer_init(&pass->scorer, model);
-    progress_tell(pass, 0);
-    enum gm_status status = gm_examples_read(&eval->source, example_take, pass, NULL, err);
+    progress_event_emit(pass, 0);
+    enum gm_status status = gm_examples_read(&eval->source, example_add_to_batch, pass, NULL, err);
     if (status == GM_OK)
         status = batch_finish(pass, err);
     batch_clear(pass);

@@ -100,18 +100,19 @@ static int sequences_compare(const void *left, const void *right)
     return (a->offset_bytes > b->offset_bytes) - (a->offset_bytes < b->offset_bytes);
 }
 
-static struct sequence *queue_of(const struct gm_scorer *scorer)
+static struct sequence *queued_sequences(const struct gm_scorer *scorer)
 {
     return (struct sequence *)(void *)scorer->queue.data;
 }
 
 static void queue_sort(struct gm_scorer *scorer)
 {
-    for (struct sequence *at = queue_of(scorer); at < queue_of(scorer) + scorer->count; at++) {
+    for (struct sequence *at = queued_sequences(scorer);
+         at < queued_sequences(scorer) + scorer->count; at++) {
         at->packed.tokens = scorer->words.data + at->offset_bytes;
         at->packed.targets = at->packed.tokens + (size_t)at->packed.length * WORD_BYTES;
     }
-    qsort(queue_of(scorer), scorer->count, sizeof(struct sequence), sequences_compare);
+    qsort(queued_sequences(scorer), scorer->count, sizeof(struct sequence), sequences_compare);
 }
 
 /* ---- choosing a row ---- */
@@ -134,7 +135,7 @@ static uint32_t round_up_to_multiple(uint32_t count, uint32_t unit)
 /* Returns the first free position in the row at which a sequence scores bit for bit as it would at
    position 0. Attention sums its keys in blocks at fixed positions, so the block boundaries must
    cut the sequence in the same way. The smallest blocks are the steps of tensor cores. */
-static uint32_t position_choose(uint32_t position, uint32_t length, enum gm_profile profile)
+static uint32_t aligned_row_position(uint32_t position, uint32_t length, enum gm_profile profile)
 {
     static const uint32_t parts[] = {GM_DOT_SEGMENT, GM_SUM_BLOCK};
     if (profile != GM_PROFILE_EXACT)
@@ -148,15 +149,15 @@ static uint32_t position_choose(uint32_t position, uint32_t length, enum gm_prof
 
 /* Packs the next queued sequences into a row. The token limit grows with the first sequence, so
    that even a long one leaves room for others that share its prefix. */
-static struct row row_choose(const struct gm_scorer *scorer)
+static struct row next_row_pack(const struct gm_scorer *scorer)
 {
-    struct row row = {.sequences = queue_of(scorer) + scorer->scored};
+    struct row row = {.sequences = queued_sequences(scorer) + scorer->scored};
     const uint64_t most = gm_u64_max(ROW_TOKENS, row.sequences->packed.length + ROW_TOKENS / 2);
     uint32_t tokens = 0, distinct = 0, targets = 0, longest = 0;
     for (; scorer->scored + row.count < scorer->count; row.count++) {
         struct sequence *next = &row.sequences[row.count];
         struct gm_packed_sequence *packed = &next->packed;
-        packed->position = position_choose(tokens, packed->length, scorer->scoring.profile);
+        packed->position = aligned_row_position(tokens, packed->length, scorer->scoring.profile);
         packed->common = row.count > 0 ? common_length(&next[-1].packed, packed) : 0;
         packed->like = row.count > 0 ? next[-1].packed.position : 0;
         if (row.count > 0 && (distinct + packed->length - packed->common > most ||
@@ -187,7 +188,7 @@ static struct row row_choose(const struct gm_scorer *scorer)
 static void program_build(const struct gm_model *model, const struct gm_packed_shape *shape,
                           struct gm_builder *builder, gm_value *params)
 {
-    const uint64_t head = gm_packed_head_tokens(shape), greedy[] = {0, gm_attr_from_f32(0)};
+    const uint64_t head = gm_packed_head_token_count(shape), greedy[] = {0, gm_attr_from_f32(0)};
     gm_train_params_input(model, builder, params);
     const struct gm_packed_inputs data = gm_packed_inputs_add(builder, shape);
     const gm_value draws =
@@ -238,7 +239,7 @@ static enum gm_status row_plan(struct gm_scorer *scorer, struct row *row, struct
 static enum gm_status row_write(struct gm_device *device, struct row *row, struct gm_error *err)
 {
     const size_t sizes[INPUTS] = {gm_packed_x_words(&row->shape) * WORD_BYTES,
-                                  gm_packed_y_words(&row->shape) * WORD_BYTES};
+                                  gm_packed_y_word_count(&row->shape) * WORD_BYTES};
     uint8_t *x = gm_mem_new(sizes[X] + sizes[Y], 1);
     if (x == NULL)
         return gm_error_no_memory(err);
@@ -267,7 +268,7 @@ static enum gm_status row_run(struct gm_scorer *scorer, struct row *row, struct 
     for (uint32_t i = 0; i < weight_count + INPUTS; i++)
         row->inputs[i] = i < weight_count ? scorer->scoring.weights[i] : row->own[i - weight_count];
     for (int i = 0; i < OUTPUTS; i++)
-        GM_TRY(device->ops->buffer_new(device, gm_packed_head_tokens(&row->shape) * WORD_BYTES,
+        GM_TRY(device->ops->buffer_new(device, gm_packed_head_token_count(&row->shape) * WORD_BYTES,
                                        &row->outputs[i], err));
     GM_TRY(row_plan(scorer, row, err));
     return gm_exec_run(row->exec, &(struct gm_exec_args){.iterations = 1}, row->inputs,
@@ -329,7 +330,7 @@ enum gm_status gm_scorer_step(struct gm_scorer *scorer, struct gm_error *err)
         return gm_error_set(err, GM_CANCELLED, "the evaluation was stopped");
     if (scorer->scored == 0)
         queue_sort(scorer);
-    struct row row = row_choose(scorer);
+    struct row row = next_row_pack(scorer);
     enum gm_status status = row_run(scorer, &row, err);
     if (status == GM_OK)
         status = row_read(ops, &row, err);
@@ -339,7 +340,7 @@ enum gm_status gm_scorer_step(struct gm_scorer *scorer, struct gm_error *err)
         return GM_OK;
     }
     GM_TRY(status);
-    scorer->computed_tokens += gm_packed_computed_tokens(&row.shape);
+    scorer->computed_tokens += gm_packed_layer_token_count(&row.shape);
     scorer->scored += row.count;
     if (scorer->scored == scorer->count)
         scorer->count = scorer->scored = scorer->queue.size_bytes = scorer->words.size_bytes = 0;

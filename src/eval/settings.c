@@ -101,7 +101,7 @@ static enum gm_status tools_read(struct gm_eval *eval, struct gm_error *err)
         eval->tokens_max = tokens > 0 ? (uint64_t)tokens : EPISODE_TOKENS;
     }
     GM_TRY(gm_toolset_open(eval->source.speech, rules, eval->variables, &eval->toolset, err));
-    eval->source.defaults = gm_toolset_defaults(&eval->toolset, eval->source.defaults);
+    eval->source.defaults = gm_toolset_record_defaults_apply(&eval->toolset, eval->source.defaults);
     return GM_OK;
 }
 

@@ -97,7 +97,7 @@ static double score_difference(const json_t *line, const char *name)
     return result != NULL && base != NULL ? json_number_value(result) - json_number_value(base) : 0;
 }
 
-static double gain_of(const struct gm_eval_summary *summary, const json_t *line)
+static double deciding_metric_gain(const struct gm_eval_summary *summary, const json_t *line)
 {
     const struct kind *kind = summary->deciding->kind;
     return (kind->falls ? -1 : 1) * score_difference(line, kind->name);
@@ -108,16 +108,16 @@ static double gain_of(const struct gm_eval_summary *summary, const json_t *line)
 static bool is_more_extreme(const struct gm_eval_summary *summary, double sign, const json_t *line,
                             const json_t *other)
 {
-    const double lead = gain_of(summary, line) - gain_of(summary, other);
+    const double lead = deciding_metric_gain(summary, line) - deciding_metric_gain(summary, other);
     return sign * (lead != 0 ? lead
                              : score_difference(other, "loss") - score_difference(line, "loss")) >
            0;
 }
 
-static enum gm_status extremes_add(struct gm_eval_summary *summary, json_t *line,
-                                   struct gm_error *err)
+static enum gm_status top_gains_and_losses_update(struct gm_eval_summary *summary, json_t *line,
+                                                  struct gm_error *err)
 {
-    const double gain = gain_of(summary, line);
+    const double gain = deciding_metric_gain(summary, line);
     json_t *list = summary->extremes[gain < 0];
     size_t at = json_array_size(list);
     if (gain == 0)
@@ -173,7 +173,7 @@ enum gm_status gm_eval_summary_add(struct gm_eval_summary *summary, json_t *line
                                      score_get(line, "base", "compared")};
     if (reference != NULL)
         GM_TRY(gm_labels_add(&summary->labels, reference, answers, err));
-    return repeats ? GM_OK : extremes_add(summary, line, err);
+    return repeats ? GM_OK : top_gains_and_losses_update(summary, line, err);
 }
 
 /* ---- the result ---- */

@@ -4,7 +4,7 @@
 
 /* Evicts one item, or returns false if nothing is left. *shed records that the workspace has
    already been released. */
-static bool evict(struct gm_executor *executor, bool host, bool *shed)
+static bool cache_entry_evict(struct gm_executor *executor, bool host, bool *shed)
 {
     if (gm_tensor_cache_drop_one(&executor->tensors, host, false))
         return true;
@@ -22,7 +22,7 @@ enum gm_status gm_executor_buffer_on(struct gm_executor *executor, uint64_t size
         if (status == GM_NO_MEMORY && !host)
             gm_program_cache_refused(&executor->programs,
                                      gm_tensor_cache_device_bytes(&executor->tensors) + size_bytes);
-        if (!gm_memory_is_short(status) || !evict(executor, host, &shed))
+        if (!gm_memory_is_short(status) || !cache_entry_evict(executor, host, &shed))
             return status;
     }
 }
@@ -40,7 +40,8 @@ enum gm_status gm_run_data_buffer(struct gm_run *run, uint32_t input, struct gm_
     const uint64_t size_bytes = gm_tensor_size_bytes(&run->program->program->inputs[input].desc);
     for (bool shed = false; *buffer == NULL;) {
         const enum gm_status status = device->ops->buffer_new(device, size_bytes, buffer, err);
-        if (status != GM_OK && (!gm_memory_is_short(status) || !evict(run->executor, false, &shed)))
+        if (status != GM_OK &&
+            (!gm_memory_is_short(status) || !cache_entry_evict(run->executor, false, &shed)))
             return status;
     }
     run->inputs[input] = *buffer;
@@ -49,7 +50,7 @@ enum gm_status gm_run_data_buffer(struct gm_run *run, uint32_t input, struct gm_
 
 /* Prepares a run, and evicts until its memory fits. An attempt costs more than an eviction, so the
    number of evictions between attempts doubles each time. */
-static enum gm_status prepare_evicting(struct gm_run *run, struct gm_error *err)
+static enum gm_status run_prepare_with_eviction(struct gm_run *run, struct gm_error *err)
 {
     struct gm_executor *executor = run->executor;
     bool shed = false;
@@ -57,8 +58,8 @@ static enum gm_status prepare_evicting(struct gm_run *run, struct gm_error *err)
         const enum gm_status status =
             gm_exec_prepare(run->exec, &executor->programs.workspace, err);
         const bool was_shed = shed;
-        if (!gm_memory_is_short(status) ||
-            !(evict(executor, false, &shed) || evict(executor, true, &shed)))
+        if (!gm_memory_is_short(status) || !(cache_entry_evict(executor, false, &shed) ||
+                                             cache_entry_evict(executor, true, &shed)))
             return status;
         for (size_t i = 1;
              i < count && gm_tensor_cache_drop_one(&executor->tensors, false, was_shed);)
@@ -69,7 +70,7 @@ static enum gm_status prepare_evicting(struct gm_run *run, struct gm_error *err)
 enum gm_status gm_run_prepare(struct gm_run *run, struct gm_error *err)
 {
     struct gm_program_cache *programs = &run->executor->programs;
-    enum gm_status status = prepare_evicting(run, err);
+    enum gm_status status = run_prepare_with_eviction(run, err);
     /* OpenCL limits each allocation, and may still grant arena and scratch memory separately. */
     if (status == GM_LIMIT && !gm_workspace_release(&programs->workspace))
         status = gm_exec_prepare(run->exec, NULL, err);

@@ -24,16 +24,16 @@ static enum gm_status tensor_read(void *ctx, const struct gm_hash *root, uint64_
     return source->read(source->ctx, root, offset_bytes, out, size_bytes, err);
 }
 
-static enum gm_status announce(void *ctx, const struct gm_hash *roots, size_t count,
-                               struct gm_error *err)
+static enum gm_status needed_tensors_announce(void *ctx, const struct gm_hash *roots, size_t count,
+                                              struct gm_error *err)
 {
     const struct gm_task_source *source = &((const struct gm_site_per_record *)ctx)->place->source;
     return source->announce == NULL ? GM_OK : source->announce(source->ctx, roots, count, err);
 }
 
-static enum gm_status frozen_read(void *ctx, const struct gm_input *input,
-                                  const struct gm_hash *root, const struct gm_tensor_sink *sink,
-                                  struct gm_error *err)
+static enum gm_status frozen_weight_read(void *ctx, const struct gm_input *input,
+                                         const struct gm_hash *root,
+                                         const struct gm_tensor_sink *sink, struct gm_error *err)
 {
     const struct gm_task_source *source = &((const struct gm_site_per_record *)ctx)->place->source;
     return source->frozen != NULL ? source->frozen(source->ctx, input, root, sink, err)
@@ -46,7 +46,7 @@ static uint64_t row_bytes(const struct gm_dataset_field *field)
 }
 
 /* The program sees a dataset of one record. Each field's index stands in for its hash. */
-static struct gm_hash field_name(uint32_t field)
+static struct gm_hash field_placeholder_hash(uint32_t field)
 {
     return (struct gm_hash){{(uint8_t)field}};
 }
@@ -159,7 +159,7 @@ enum gm_status gm_site_per_record_begin(struct gm_site_per_record *trial, struct
         struct gm_tensor_desc desc = trial->data->fields[field].desc;
         desc.dims[0] = 1;
         trial->one.inputs[i].slice = (struct gm_slice){.kind = GM_SLICE_ROWS,
-                                                       .root = field_name(field++),
+                                                       .root = field_placeholder_hash(field++),
                                                        .desc = desc,
                                                        .samples_total = 1,
                                                        .count = 1};
@@ -180,7 +180,7 @@ static enum gm_status weights_load(struct gm_site_per_record *trial, struct gm_e
         if (gm_site_per_record_is_weight(trial, i))
             roots[count++] = trial->task->inputs[i].root;
     }
-    enum gm_status status = announce(trial, roots, count, err);
+    enum gm_status status = needed_tensors_announce(trial, roots, count, err);
     gm_mem_free(roots);
     for (uint32_t i = 0; i < program->input_count && status == GM_OK; i++) {
         const struct gm_task_input *input = &trial->task->inputs[i];
@@ -207,8 +207,8 @@ enum gm_status gm_site_per_record_open(struct gm_site_per_record *trial, struct 
                                           .program = program_get,
                                           .read = tensor_read,
                                           .data = data_read,
-                                          .announce = announce,
-                                          .frozen = frozen_read};
+                                          .announce = needed_tensors_announce,
+                                          .frozen = frozen_weight_read};
     GM_TRY(gm_executor_new(trial->place->device, &source, false, &trial->executor, err));
     gm_executor_set_alone(trial->executor);
     return weights_load(trial, err);

@@ -199,8 +199,9 @@ static enum gm_status result_mask(const struct gm_site *site, struct run *run, s
                   : gm_error_set(err, GM_INVALID, "private data: a site's key is not valid");
 }
 
-enum gm_status gm_site_output_put(const struct gm_site_place *place, const struct gm_tensor *tensor,
-                                  struct gm_task_result *out, struct gm_error *err)
+enum gm_status gm_site_output_store(const struct gm_site_place *place,
+                                    const struct gm_tensor *tensor, struct gm_task_result *out,
+                                    struct gm_error *err)
 {
     struct gm_task_output *output = &out->outputs[out->output_count];
     output->desc = tensor->desc;
@@ -210,16 +211,17 @@ enum gm_status gm_site_output_put(const struct gm_site_place *place, const struc
     return GM_OK;
 }
 
-static enum gm_status output_put(struct run *run, struct gm_task_result *out, uint32_t index,
-                                 void *data, struct gm_error *err)
+static enum gm_status output_tensor_store(struct run *run, struct gm_task_result *out,
+                                          uint32_t index, void *data, struct gm_error *err)
 {
     const struct gm_tensor tensor = {*gm_site_per_record_output(&run->trial, index), data};
-    return gm_site_output_put(run->trial.place, &tensor, out, err);
+    return gm_site_output_store(run->trial.place, &tensor, out, err);
 }
 
 /* Stores the task's outputs. For privacy, the loss is 0, and the count is the expected sample size
    rather than the real one. */
-static enum gm_status outputs_put(struct run *run, struct gm_task_result *out, struct gm_error *err)
+static enum gm_status task_outputs_store(struct run *run, struct gm_task_result *out,
+                                         struct gm_error *err)
 {
     float loss = 0;
     uint32_t count = run->set == NULL ? 0 : run->trial.task->iterations;
@@ -229,11 +231,11 @@ static enum gm_status outputs_put(struct run *run, struct gm_task_result *out, s
         return gm_error_set(err, GM_NO_MEMORY, "private data: not enough memory");
     const struct gm_tensor shares = {gm_secagg_shares_desc(run->trial.task->sum.count),
                                      run->shares};
-    GM_TRY(run->shares != NULL ? gm_site_output_put(run->trial.place, &shares, out, err)
-                               : output_put(run, out, GM_OUTPUT_LOSS, &loss, err));
-    GM_TRY(output_put(run, out, GM_OUTPUT_COUNT, &count, err));
+    GM_TRY(run->shares != NULL ? gm_site_output_store(run->trial.place, &shares, out, err)
+                               : output_tensor_store(run, out, GM_OUTPUT_LOSS, &loss, err));
+    GM_TRY(output_tensor_store(run, out, GM_OUTPUT_COUNT, &count, err));
     for (uint32_t i = GM_OUTPUT_GRADIENTS; i < run->trial.program->output_count; i++) {
-        GM_TRY(output_put(run, out, i, at, err));
+        GM_TRY(output_tensor_store(run, out, i, at, err));
         at += gm_tensor_count(gm_site_per_record_output(&run->trial, i));
     }
     if (!gm_u64_mul(gm_program_flops(run->trial.program),
@@ -260,7 +262,8 @@ static enum gm_status duration_pad(const struct run *run, uint64_t start_ns, uin
 
 /* Computes the period to which a step's duration is padded. It uses the fastest of a few blank
    runs, since on a busy machine a single one may take a hundred times as long. */
-static enum gm_status period_measure(struct run *run, uint64_t *out_ns, struct gm_error *err)
+static enum gm_status padding_period_measure(struct run *run, uint64_t *out_ns,
+                                             struct gm_error *err)
 {
     uint64_t least_ns = UINT64_MAX;
     for (int i = 0; i < BLANKS; i++) {
@@ -319,25 +322,25 @@ static enum gm_status shares_make(struct run *run, struct gm_error *err)
                                : gm_error_set(err, GM_NO_MEMORY, "private data: not enough memory");
 }
 
-static enum gm_status run_do(struct gm_site *site, struct run *run, struct gm_task_result *out,
-                             struct gm_error *err)
+static enum gm_status private_task_execute(struct gm_site *site, struct run *run,
+                                           struct gm_task_result *out, struct gm_error *err)
 {
     uint64_t period_ns;
     GM_TRY(gm_site_per_record_load(&run->trial, err));
     GM_TRY(shares_make(run, err));
     out->root_ns = out->first_kernel_ns = gm_clock_monotonic_ns();
     if (run->set == NULL)
-        return outputs_put(run, out, err);
+        return task_outputs_store(run, out, err);
     GM_TRY(rows_find(site, run, err));
     GM_TRY(gm_site_per_record_begin(&run->trial, err));
     GM_TRY(step_begin(site, run, err));
     GM_TRY(gm_site_per_record_open(&run->trial, err));
-    GM_TRY(period_measure(run, &period_ns, err));
+    GM_TRY(padding_period_measure(run, &period_ns, err));
     out->first_kernel_ns = gm_clock_monotonic_ns();
     GM_TRY(steps_run(run, err));
     if (run->shares != NULL)
         GM_TRY(result_mask(site, run, err));
-    GM_TRY(outputs_put(run, out, err));
+    GM_TRY(task_outputs_store(run, out, err));
     GM_TRY(gm_site_witness_await(site, run->set, run->trial.place->device, err));
     GM_TRY(duration_pad(run, out->first_kernel_ns, period_ns, err));
     out->root_ns = gm_clock_monotonic_ns();
@@ -345,8 +348,8 @@ static enum gm_status run_do(struct gm_site *site, struct run *run, struct gm_ta
     return GM_OK;
 }
 
-static const struct gm_site_dataset *set_find(const struct gm_site *site,
-                                              const struct gm_task *task)
+static const struct gm_site_dataset *task_dataset_find(const struct gm_site *site,
+                                                       const struct gm_task *task)
 {
     for (uint32_t i = 0; i < task->input_count; i++) {
         for (size_t j = 0; j < site->set_count; j++) {
@@ -363,11 +366,11 @@ enum gm_status gm_site_run(struct gm_site *site, const struct gm_site_place *pla
                            struct gm_error *err)
 {
     struct run run = {.trial = {.place = place, .task = task},
-                      .set = site == NULL ? NULL : set_find(site, task)};
+                      .set = site == NULL ? NULL : task_dataset_find(site, task)};
     *out = (struct gm_task_result){0};
     const enum gm_status status = task->sum.part > GM_SECAGG_MASK
                                       ? gm_site_secagg_run(site, run.set, place, task, out, err)
-                                      : run_do(site, &run, out, err);
+                                      : private_task_execute(site, &run, out, err);
     gm_site_texts_release(site, run.texts);
     gm_site_per_record_fini(&run.trial);
     gm_site_appended_fini(&run.step.joined);

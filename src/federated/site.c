@@ -50,7 +50,7 @@ static void dataset_describe(struct gm_site *site, const struct gm_site_dataset 
     gm_buf_append(&site->told, "\n", 1);
 }
 
-static enum gm_status set_open(void *ctx, const char *name, struct gm_error *err)
+static enum gm_status dataset_open_and_register(void *ctx, const char *name, struct gm_error *err)
 {
     struct gm_site *site = ctx;
     if (site->set_count == GM_SITE_DATASETS_MAX)
@@ -92,14 +92,14 @@ static bool uses_secure_aggregation(const struct gm_site *site)
     return any;
 }
 
-static enum gm_status site_fill(struct gm_site *site, struct gm_error *err)
+static enum gm_status store_and_datasets_open(struct gm_site *site, struct gm_error *err)
 {
     char *blobs = gm_path_join(site->dir, "blobs");
     enum gm_status status = blobs != NULL ? gm_blob_store_open(blobs, 0, &site->store, err)
                                           : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_mem_free(blobs);
     GM_TRY(status);
-    GM_TRY(gm_site_datasets_list(site->dir, set_open, site, err));
+    GM_TRY(gm_site_datasets_list(site->dir, dataset_open_and_register, site, err));
     return uses_secure_aggregation(site)
                ? gm_site_budgets_list(site->dir, unused_budget_open, site, err)
                : GM_OK;
@@ -131,7 +131,7 @@ enum gm_status gm_site_open(const char *dir, struct gm_site **out, struct gm_err
     gm_buf_init(&site->told, SIZE_MAX);
     (void)pthread_mutex_init(&site->lock, NULL);
     (void)pthread_mutex_init(&site->texts_lock, NULL);
-    status = site_fill(site, err);
+    status = store_and_datasets_open(site, err);
     if (status == GM_OK)
         *out = site;
     else
@@ -161,11 +161,11 @@ void gm_site_close(struct gm_site *site)
     gm_mem_free(site);
 }
 
-void gm_site_warn(const struct gm_site *site, const char *dir, const struct gm_log *log)
+void gm_site_old_secagg_warn(const struct gm_site *site, const char *dir, const struct gm_log *log)
 {
     char text[GM_SITE_WARNING_SIZE];
     for (size_t i = 0; site != NULL && i < site->set_count; i++) {
-        if (gm_site_dataset_warning(&site->sets[i], dir, text))
+        if (gm_site_dataset_needs_upgrade(&site->sets[i], dir, text))
             gm_log(log, GM_LOG_WARN, "%s", text);
     }
 }
@@ -183,7 +183,7 @@ const struct gm_hash *gm_site_roots(const struct gm_site *site, size_t *count)
 
 /* ---- texts ---- */
 
-static uint64_t seq_of(const struct gm_task *task)
+static uint64_t task_sequence_length(const struct gm_task *task)
 {
     uint64_t seq = 0;
     for (uint32_t i = 0; i < task->input_count; i++) {
@@ -201,10 +201,11 @@ static enum gm_status texts_make(const struct gm_site_dataset *set, const struct
     struct gm_buf files;
     gm_buf_init(&files, READER_BYTES_MAX);
     enum gm_status status = place->source.program(place->source.ctx, &task->reader, &files, err);
-    if (status == GM_OK && seq_of(task) == 0)
+    if (status == GM_OK && task_sequence_length(task) == 0)
         status = gm_error_set(err, GM_INVALID, "private data: texts, and a program for numbers");
     if (status == GM_OK)
-        status = gm_site_texts_make(set, gm_buf_view(&files), seq_of(task), place->log, out, err);
+        status = gm_site_texts_make(set, gm_buf_view(&files), task_sequence_length(task),
+                                    place->log, out, err);
     out->reader = task->reader;
     gm_buf_fini(&files);
     return status;
@@ -218,7 +219,8 @@ static struct gm_site_texts *texts_find(struct gm_site *site, const struct gm_si
     for (size_t i = 0; i < GM_SITE_TEXTS_MAX; i++) {
         struct gm_site_texts *texts = &site->texts[i];
         if (gm_hash_equal(&texts->set, &set->root) &&
-            gm_hash_equal(&texts->reader, &task->reader) && texts->seq == seq_of(task))
+            gm_hash_equal(&texts->reader, &task->reader) &&
+            texts->seq == task_sequence_length(task))
             return texts;
         idle = texts->users == 0 && (idle == NULL || idle->first != NULL) ? texts : idle;
     }
@@ -235,7 +237,8 @@ enum gm_status gm_site_texts_acquire(struct gm_site *site, const struct gm_site_
     if (texts == NULL) {
         status = gm_error_set(err, GM_BUSY, "private data: texts of too many jobs at once");
     } else if (texts->first == NULL || !gm_hash_equal(&texts->reader, &task->reader) ||
-               !gm_hash_equal(&texts->set, &set->root) || texts->seq != seq_of(task)) {
+               !gm_hash_equal(&texts->set, &set->root) ||
+               texts->seq != task_sequence_length(task)) {
         gm_site_texts_fini(texts);
         status = texts_make(set, task, place, texts, err);
     }
@@ -279,7 +282,7 @@ enum gm_status gm_site_policy_check(const struct gm_site_dataset *set, const str
 {
     const struct gm_site_policy *policy = &set->policy;
     char hex[GM_HASH_HEX_SIZE];
-    const uint64_t people = gm_card_people(&set->card);
+    const uint64_t people = gm_card_people_count(&set->card);
     const uint64_t most = policy->people < people ? policy->people : people;
     if (!program_allowed(policy, &task->program))
         return gm_error_set(err, GM_REFUSED, "dataset \"%s\": its policy does not name program %s",
@@ -293,7 +296,7 @@ enum gm_status gm_site_policy_check(const struct gm_site_dataset *set, const str
 }
 
 /* Returns the budget log's name for local step `number` of a task. Step 0 has the task's name. */
-static struct gm_hash payment_name(const struct gm_hash *step, uint64_t number)
+static struct gm_hash local_step_budget_id(const struct gm_hash *step, uint64_t number)
 {
     struct {
         struct gm_hash step;
@@ -317,7 +320,7 @@ static enum gm_status budget_charge(struct gm_budget_log *ledger, const struct g
     for (uint64_t i = 0; i < count; i++) {
         struct gm_spending *next = &due[due_count];
         *next = *step;
-        next->step = payment_name(&step->step, i);
+        next->step = local_step_budget_id(&step->step, i);
         if (gm_budget_log_find(ledger, &next->step) != NULL)
             continue;
         gm_rdp_add(&after, &next->cost);
@@ -358,9 +361,10 @@ static bool task_and_noise_hash(const struct gm_task *task, const struct gm_site
 
 /* Fixes the step's records and charges it to the budget. The caller holds the lock, or two devices
    could run the same task on different records. */
-static enum gm_status step_pay(struct gm_budget_log *ledger, const struct gm_site_dataset *set,
-                               const struct gm_task *task, const struct gm_log *log,
-                               struct gm_site_step *step, struct gm_error *err)
+static enum gm_status step_charge_to_budget(struct gm_budget_log *ledger,
+                                            const struct gm_site_dataset *set,
+                                            const struct gm_task *task, const struct gm_log *log,
+                                            struct gm_site_step *step, struct gm_error *err)
 {
     struct gm_error fault = {0};
     struct gm_hash asked;
@@ -380,7 +384,7 @@ enum gm_status gm_site_task_admit(struct gm_site *site, const struct gm_site_dat
                                   const struct gm_task *task, bool seeded, const struct gm_log *log,
                                   struct gm_site_step *out, struct gm_error *err)
 {
-    const uint64_t people = gm_card_people(&set->card);
+    const uint64_t people = gm_card_people_count(&set->card);
     *out = (struct gm_site_step){.expected = task->iterations, .seeded = seeded};
     GM_TRY(gm_site_policy_check(set, task, err));
     out->slots = gm_rdp_padded_batch_size(out->expected, people, &out->cost.lost);
@@ -388,8 +392,8 @@ enum gm_status gm_site_task_admit(struct gm_site *site, const struct gm_site_dat
     out->cost.rate = (double)out->expected / (double)people;
     out->cost.noise = set->policy.noise;
     (void)pthread_mutex_lock(&site->lock);
-    const enum gm_status status =
-        step_pay(gm_site_budget_log_find(site, set->policy.budget), set, task, log, out, err);
+    const enum gm_status status = step_charge_to_budget(
+        gm_site_budget_log_find(site, set->policy.budget), set, task, log, out, err);
     (void)pthread_mutex_unlock(&site->lock);
     return status;
 }

@@ -70,8 +70,9 @@ enum gm_status gm_site_secagg_run(struct gm_site *site, const struct gm_site_dat
                                   const struct gm_site_place *place, const struct gm_task *task,
                                   struct gm_task_result *out, struct gm_error *err) GM_MUST_USE;
 /* Appends a tensor to the task's outputs. out->outputs must have room for it. */
-enum gm_status gm_site_output_put(const struct gm_site_place *place, const struct gm_tensor *tensor,
-                                  struct gm_task_result *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_site_output_store(const struct gm_site_place *place,
+                                    const struct gm_tensor *tensor, struct gm_task_result *out,
+                                    struct gm_error *err) GM_MUST_USE;
 
 /* Returns a text dataset tokenized for the task's model. Release it with gm_site_texts_release. */
 enum gm_status gm_site_texts_acquire(struct gm_site *site, const struct gm_site_dataset *set,

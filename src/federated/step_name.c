@@ -16,7 +16,7 @@ static void hasher_init(struct gm_blake3 *hasher, const struct gm_site_dataset *
     gm_blake3_init_keyed(hasher, key.bytes);
 }
 
-static uint64_t mask_of(const struct gm_site_dataset *set, const struct gm_hash *name)
+static uint64_t record_count_mask(const struct gm_site_dataset *set, const struct gm_hash *name)
 {
     struct gm_blake3 hasher;
     hasher_init(&hasher, set, "gradmill 2026-12-25 mask of a step's count 1");
@@ -36,7 +36,7 @@ struct gm_hash gm_site_step_name(const struct gm_site_dataset *set, const struct
         gm_blake3_update(&hasher, joined->file.data, joined->file.size_bytes);
     const struct gm_hash tag = gm_blake3_final(&hasher);
     memcpy(name.bytes + TAG_AT, tag.bytes, COUNT_AT - TAG_AT);
-    gm_store_u64(name.bytes + COUNT_AT, joined->count ^ mask_of(set, &name));
+    gm_store_u64(name.bytes + COUNT_AT, joined->count ^ record_count_mask(set, &name));
     return name;
 }
 
@@ -46,7 +46,7 @@ uint64_t gm_site_step_appended_count(const struct gm_site_dataset *set, const st
     for (size_t i = ledger->count; i-- > 0;) {
         const struct gm_hash *name = &ledger->entries[i].step;
         if (memcmp(name->bytes, asked->bytes, TAG_AT) == 0)
-            return gm_load_u64(name->bytes + COUNT_AT) ^ mask_of(set, name);
+            return gm_load_u64(name->bytes + COUNT_AT) ^ record_count_mask(set, name);
     }
     return UINT64_MAX;
 }

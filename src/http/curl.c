@@ -44,7 +44,7 @@ static const char *variable_get(const char *name)
 }
 
 /* Returns the name of the environment variable that sets the CA bundle, or NULL. */
-static const char *bundle_variable(void)
+static const char *ca_bundle_env_name(void)
 {
     static const char *const names[] = {"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE",
                                         NULL};
@@ -59,8 +59,8 @@ void gm_curl_trust_set(const struct gm_curl *curl, void *handle)
     /* Windows would refuse a certificate whose revocation list it cannot fetch, as happens behind
        many proxies. Linux does not check revocation. */
     (void)curl->curl_easy_setopt(handle, GM_CURL_SSL_OPTIONS, (long)GM_CURL_REVOKE_BEST_EFFORT);
-    if (bundle_variable() != NULL)
-        (void)curl->curl_easy_setopt(handle, GM_CURL_CAINFO, getenv(bundle_variable()));
+    if (ca_bundle_env_name() != NULL)
+        (void)curl->curl_easy_setopt(handle, GM_CURL_CAINFO, getenv(ca_bundle_env_name()));
     if (variable_get("SSL_CERT_DIR") != NULL)
         (void)curl->curl_easy_setopt(handle, GM_CURL_CAPATH, getenv("SSL_CERT_DIR"));
 }
@@ -72,7 +72,7 @@ bool gm_curl_is_certificate_error(int code)
 
 enum gm_status gm_curl_certificate_error_explain(const char *why, struct gm_error *err)
 {
-    const char *name = bundle_variable();
+    const char *name = ca_bundle_env_name();
     return gm_error_set(err, GM_PEER, "%s; %s%s", why,
                         name != NULL ? "the trusted certificates are those in "
                                      : "to trust a proxy's certificate, name its file in ",
@@ -80,7 +80,7 @@ enum gm_status gm_curl_certificate_error_explain(const char *why, struct gm_erro
                                      : "SSL_CERT_FILE, REQUESTS_CA_BUNDLE or CURL_CA_BUNDLE");
 }
 
-static size_t answer_take(char *data, size_t one, size_t length, void *ctx)
+static size_t response_chunk_append(char *data, size_t one, size_t length, void *ctx)
 {
     struct gm_buf *answer = ctx;
     (void)one;
@@ -121,7 +121,7 @@ enum gm_status gm_curl_post(const char *url, struct gm_bytes json, struct gm_buf
         (void)curl.curl_easy_setopt(handle, GM_CURL_LOW_SPEED_TIME, (long)SILENCE_S);
         (void)curl.curl_easy_setopt(handle, GM_CURL_POSTFIELDS, (const char *)json.data);
         (void)curl.curl_easy_setopt(handle, GM_CURL_POSTFIELDSIZE, (long)json.size_bytes);
-        (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, answer_take);
+        (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, response_chunk_append);
         (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEDATA, answer);
         status = request_perform(&curl, handle, url, answer, err);
     }

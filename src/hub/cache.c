@@ -36,7 +36,7 @@ const char *gm_hub_short_commit_hint(const char *revision)
                : "";
 }
 
-static bool is_word(const char *text, size_t length)
+static bool is_valid_repo_name_part(const char *text, size_t length)
 {
     return length > 0 && length <= WORD_MAX && strspn(text, WORD "-.") >= length &&
            strchr("-.", text[0]) == NULL && strchr("-.", text[length - 1]) == NULL;
@@ -46,9 +46,10 @@ static bool is_word(const char *text, size_t length)
 static enum gm_status name_check(const char *name, struct gm_error *err)
 {
     size_t first = strcspn(name, "/");
-    bool right = is_word(name, first) && strstr(name, "--") == NULL && strstr(name, "..") == NULL;
+    bool right = is_valid_repo_name_part(name, first) && strstr(name, "--") == NULL &&
+                 strstr(name, "..") == NULL;
     if (right && name[first] == '/')
-        right = is_word(name + first + 1, strlen(name + first + 1));
+        right = is_valid_repo_name_part(name + first + 1, strlen(name + first + 1));
     if (right)
         return GM_OK;
     return gm_error_set(

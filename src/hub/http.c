@@ -30,7 +30,7 @@ struct request {
 /* ---- opening ---- */
 
 /* Returns whether the text is printable and without blanks, so that it cannot inject a header. */
-static bool is_plain(const char *text, size_t length_max)
+static bool is_safe_header_value(const char *text, size_t length_max)
 {
     size_t length = 0;
     while (text[length] > ' ' && text[length] < 0x7f)
@@ -41,7 +41,7 @@ static bool is_plain(const char *text, size_t length_max)
 enum gm_status gm_hub_endpoint_check(const char *what, const char *text, struct gm_error *err)
 {
     if ((strncmp(text, "https://", 8) != 0 && strncmp(text, "http://", 7) != 0) ||
-        !is_plain(text, GM_HUB_ENDPOINT_SIZE - 1))
+        !is_safe_header_value(text, GM_HUB_ENDPOINT_SIZE - 1))
         return gm_error_set(err, GM_USAGE, "%s: expected https://HOST", what);
     if (strncmp(text, "https://huggingface.co/", 23) == 0 && text[23] != '\0')
         return gm_error_set(err, GM_USAGE, "%s: expected the Hub, without the name of a model",
@@ -127,7 +127,8 @@ static int64_t retry_after_read(const struct gm_hub_http *http, const char *valu
 /* Takes the file's hash, size and commit from a header. The Hub's X-Linked headers on a redirect
    take precedence, since a CDN's ETag is a different hash. A redirect's own Content-Length is
    ignored. */
-static void file_header_take(struct gm_hub_answer *answer, const char *line, size_t length)
+static void file_metadata_header_parse(struct gm_hub_answer *answer, const char *line,
+                                       size_t length)
 {
     char value[GM_HUB_WORD_SIZE];
     const bool whole = answer->code == 200;
@@ -145,7 +146,7 @@ static void file_header_take(struct gm_hub_answer *answer, const char *line, siz
     }
 }
 
-static size_t header_take(char *line, size_t one, size_t length, void *ctx)
+static size_t response_header_parse(char *line, size_t one, size_t length, void *ctx)
 {
     struct request *request = ctx;
     char value[GM_HUB_WORD_SIZE];
@@ -162,7 +163,7 @@ static size_t header_take(char *line, size_t one, size_t length, void *ctx)
     } else if (header_value_read(line, length, "ratelimit", value)) {
         asked_s = gm_hub_rate_limit_read(value);
     } else {
-        file_header_take(&request->answer, line, length);
+        file_metadata_header_parse(&request->answer, line, length);
     }
     if (asked_s > request->asked_s)
         request->asked_s = asked_s;
@@ -170,7 +171,7 @@ static size_t header_take(char *line, size_t one, size_t length, void *ctx)
 }
 
 /* Passes the response's body to `take`. The body of an error response is discarded. */
-static size_t body_take(char *data, size_t one, size_t length, void *ctx)
+static size_t body_chunk_forward(char *data, size_t one, size_t length, void *ctx)
 {
     struct request *request = ctx;
     const struct gm_hub_watch *watch = request->http->watch;
@@ -249,9 +250,9 @@ static void options_set(struct request *request, const char *url, struct gm_curl
         (void)snprintf(range, sizeof range, "%llu-", (unsigned long long)request->offset);
         (void)http->curl.curl_easy_setopt(handle, GM_CURL_RANGE, range);
     }
-    (void)http->curl.curl_easy_setopt(handle, GM_CURL_HEADERFUNCTION, header_take);
+    (void)http->curl.curl_easy_setopt(handle, GM_CURL_HEADERFUNCTION, response_header_parse);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_HEADERDATA, request);
-    (void)http->curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, body_take);
+    (void)http->curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, body_chunk_forward);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_WRITEDATA, request);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_NOPROGRESS, 0L);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_XFERINFOFUNCTION, on_progress_check_stop);

@@ -72,9 +72,9 @@ struct gm_hub_watch {
     void (*moved)(void *ctx, uint64_t size_bytes);
     void (*waits)(void *ctx, const char *why, uint32_t wait_s); /* Called before each retry. */
     bool (*stopped)(void *ctx); /* Returning true ends the download with GM_CANCELLED. */
-    /* If this is set, gm_hub_pull_part may take public files from the user's cache, provided that
-       their hashes match the Hub's. It is called before `size_bytes` are hashed; an error aborts
-       the download. */
+    /* If this is set, gm_hub_pull_file_or_weights may take public files from the user's cache,
+       provided that their hashes match the Hub's. It is called before `size_bytes` are hashed; an
+       error aborts the download. */
     enum gm_status (*reuse)(void *ctx, uint64_t size_bytes, struct gm_error *err);
     /* Gets the path of config.json before any weights are fetched; a failure ends the pull. */
     enum gm_status (*config_check)(void *ctx, const char *path, struct gm_error *err);
@@ -92,10 +92,10 @@ struct gm_hub_watch {
 enum gm_status gm_hub_pull(const struct gm_hub_model *model, const struct gm_hub_watch *watch,
                            char **folder, struct gm_error *err) GM_MUST_USE;
 /* Like gm_hub_pull, but fetches only `file` from `source`, or only the weights if that is NULL. */
-enum gm_status gm_hub_pull_part(const struct gm_hub_source *source,
-                                const struct gm_hub_model *model, const char *file,
-                                const struct gm_hub_watch *watch, char **folder,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_hub_pull_file_or_weights(const struct gm_hub_source *source,
+                                           const struct gm_hub_model *model, const char *file,
+                                           const struct gm_hub_watch *watch, char **folder,
+                                           struct gm_error *err) GM_MUST_USE;
 /* Checks that a commit is public: the user's Hub serves it without a token, or is unreachable but
    did so in an earlier download. Only watch->stopped is used. */
 enum gm_status gm_hub_public_check(const struct gm_hub_model *model,

@@ -15,8 +15,8 @@ static bool is_blank(uint8_t byte)
 
 /* Trims and copies the token. Control characters are refused, since they could inject an HTTP
    header. */
-static enum gm_status token_take(const char *source, struct gm_bytes text, struct gm_hub_login *out,
-                                 struct gm_error *err)
+static enum gm_status access_token_parse(const char *source, struct gm_bytes text,
+                                         struct gm_hub_login *out, struct gm_error *err)
 {
     size_t from = 0, to = text.size_bytes;
     while (from < to && is_blank(text.data[from]))
@@ -31,14 +31,14 @@ static enum gm_status token_take(const char *source, struct gm_bytes text, struc
     return GM_OK;
 }
 
-static bool is_on(const char *variable)
+static bool is_env_flag_set(const char *variable)
 {
     const char *value = getenv(variable);
     return value != NULL && (strcmp(value, "1") == 0 || strcasecmp(value, "on") == 0 ||
                              strcasecmp(value, "yes") == 0 || strcasecmp(value, "true") == 0);
 }
 
-static enum gm_status stored_read(struct gm_hub_login *out, struct gm_error *err)
+static enum gm_status stored_token_read(struct gm_hub_login *out, struct gm_error *err)
 {
     struct gm_buf text;
     enum gm_status status = GM_OK;
@@ -47,7 +47,7 @@ static enum gm_status stored_read(struct gm_hub_login *out, struct gm_error *err
     if (path != NULL && gm_path_exists(path)) {
         status = gm_file_read(path, &text, err);
         if (status == GM_OK)
-            status = token_take(path, gm_buf_view(&text), out, err);
+            status = access_token_parse(path, gm_buf_view(&text), out, err);
     }
     out->stored = out->token[0] != '\0';
     gm_buf_fini(&text);
@@ -62,10 +62,10 @@ enum gm_status gm_hub_login_read(struct gm_hub_login *out, struct gm_error *err)
     for (size_t i = 0; i < sizeof variables / sizeof *variables; i++) {
         const char *value = getenv(variables[i]);
         if (value != NULL)
-            GM_TRY(token_take(variables[i],
-                              (struct gm_bytes){(const uint8_t *)value, strlen(value)}, out, err));
+            GM_TRY(access_token_parse(
+                variables[i], (struct gm_bytes){(const uint8_t *)value, strlen(value)}, out, err));
         if (out->token[0] != '\0')
             return GM_OK;
     }
-    return is_on("HF_HUB_DISABLE_IMPLICIT_TOKEN") ? GM_OK : stored_read(out, err);
+    return is_env_flag_set("HF_HUB_DISABLE_IMPLICIT_TOKEN") ? GM_OK : stored_token_read(out, err);
 }

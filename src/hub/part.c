@@ -72,7 +72,7 @@ bool gm_hub_file_matches(const char *path, const char *hash, uint64_t size_bytes
 
 /* ---- the file ---- */
 
-static enum gm_status start_anew(struct gm_hub_part *part, struct gm_error *err)
+static enum gm_status partial_file_reset(struct gm_hub_part *part, struct gm_error *err)
 {
     hash_begin(part);
     return gm_file_resize(part->file, 0, err);
@@ -88,15 +88,15 @@ static enum gm_status existing_bytes_hash(struct gm_hub_part *part, struct gm_er
         if (got == 0)
             return GM_OK;
         if (got > part->size_bytes - part->done_bytes)
-            return start_anew(part, err);
+            return partial_file_reset(part, err);
         hash_add(part, piece, got);
     }
 }
 
 /* Locks the partial file and hashes what it holds. The process that held the lock before may have
    finished the download meanwhile. */
-static enum gm_status part_take_over(struct gm_hub_part *part, const char *blob,
-                                     struct gm_error *err)
+static enum gm_status partial_file_lock_and_hash(struct gm_hub_part *part, const char *blob,
+                                                 struct gm_error *err)
 {
     struct gm_file_info info;
     if (gm_file_try_lock(part->file, NULL) != GM_OK) {
@@ -131,7 +131,7 @@ enum gm_status gm_hub_part_open(struct gm_hub_part *part, const char *blob, cons
     enum gm_status status =
         gm_file_open(part->path, GM_FILE_READ | GM_FILE_WRITE | GM_FILE_CREATE, &part->file, err);
     if (gm_error_reword(err, status, part->path, "cannot create") == GM_OK)
-        status = part_take_over(part, blob, err);
+        status = partial_file_lock_and_hash(part, blob, err);
     if (status != GM_OK)
         gm_hub_part_close(part);
     return status;
@@ -142,7 +142,7 @@ enum gm_status gm_hub_part_write(void *ctx, uint64_t offset, const void *data, s
 {
     struct gm_hub_part *part = ctx;
     if (offset != part->done_bytes)
-        GM_TRY(start_anew(part, err));
+        GM_TRY(partial_file_reset(part, err));
     if (offset != part->done_bytes || size_bytes > part->size_bytes - part->done_bytes)
         return gm_error_set(err, GM_PEER,
                             "%s: the server sent a different byte range than was requested",
@@ -157,7 +157,7 @@ enum gm_status gm_hub_part_commit(struct gm_hub_part *part, const char *blob, st
     if (part->done_bytes < part->size_bytes)
         return gm_error_set(err, GM_PEER, "%s: the download is incomplete", part->path);
     if (!hash_is_right(part)) {
-        GM_TRY(start_anew(part, err));
+        GM_TRY(partial_file_reset(part, err));
         return gm_error_set(err, GM_UNTRUSTED, "%s: the download does not match its hash",
                             part->path);
     }

@@ -113,7 +113,7 @@ static enum gm_status size_count(void *ctx, uint64_t offset, const void *data, s
                : gm_error_set(err, GM_PEER, "the hub does not say how long a large file is");
 }
 
-static const struct file *listed_find(const struct pull *pull, const char *name)
+static const struct file *listed_file_find(const struct pull *pull, const char *name)
 {
     for (uint32_t i = 0; i < pull->file_count; i++) {
         if (strcmp(pull->files[i].name, name) == 0)
@@ -128,7 +128,7 @@ static enum gm_status file_find(struct pull *pull, const char *name, struct gm_e
     char path[PATH_SIZE];
     struct gm_hub_answer answer;
     struct file *file = &pull->files[pull->file_count];
-    if (listed_find(pull, name) != NULL)
+    if (listed_file_find(pull, name) != NULL)
         return GM_OK;
     if (pull->file_count == FILES_MAX)
         return gm_error_set(err, GM_UNSUPPORTED, "%s: more than %d files", pull->name, FILES_MAX);
@@ -163,7 +163,7 @@ struct fetch {
     uint64_t told_bytes;
 };
 
-static void progress_tell(struct fetch *fetch)
+static void download_progress_report(struct fetch *fetch)
 {
     const struct gm_hub_watch *watch = fetch->pull->watch;
     if (!fetch->pull->counting || watch->moved == NULL ||
@@ -173,24 +173,24 @@ static void progress_tell(struct fetch *fetch)
     fetch->told_bytes = fetch->part.done_bytes;
 }
 
-static enum gm_status fetch_take(void *ctx, uint64_t offset, const void *data, size_t size_bytes,
+static enum gm_status body_write(void *ctx, uint64_t offset, const void *data, size_t size_bytes,
                                  struct gm_error *err)
 {
     struct fetch *fetch = ctx;
     GM_TRY(gm_hub_part_write(&fetch->part, offset, data, size_bytes, err));
-    progress_tell(fetch);
+    download_progress_report(fetch);
     return GM_OK;
 }
 
 /* Opens the partial file. While another process is fetching it, waits and reports its progress. */
-static enum gm_status part_wait(struct fetch *fetch, const char *blob, const struct file *file,
-                                struct gm_error *err)
+static enum gm_status partial_file_wait_and_open(struct fetch *fetch, const char *blob,
+                                                 const struct file *file, struct gm_error *err)
 {
     const struct gm_hub_watch *watch = fetch->pull->watch;
     for (;;) {
         enum gm_status status =
             gm_hub_part_open(&fetch->part, blob, file->hash, file->size_bytes, err);
-        progress_tell(fetch);
+        download_progress_report(fetch);
         if (status != GM_BUSY)
             return status;
         if (watch->stopped(watch->ctx))
@@ -209,12 +209,12 @@ static enum gm_status blob_fetch(struct pull *pull, const char *blob, const stru
     uint64_t found_bytes;
     file_path(pull, file->name, path);
     do {
-        status = part_wait(&fetch, blob, file, err);
+        status = partial_file_wait_and_open(&fetch, blob, file, err);
         if (status != GM_OK)
             return status == GM_EXISTS ? GM_OK : status;
         found_bytes = fetch.part.done_bytes;
         if (found_bytes < file->size_bytes)
-            status = gm_hub_http_get(&pull->http, path, found_bytes, fetch_take, &fetch, err);
+            status = gm_hub_http_get(&pull->http, path, found_bytes, body_write, &fetch, err);
         if (status == GM_OK)
             status = gm_hub_part_commit(&fetch.part, blob, err);
         gm_hub_part_close(&fetch.part);
@@ -233,7 +233,7 @@ static enum gm_status file_fetch_and_link(struct pull *pull, const struct file *
         GM_TRY(blob_fetch(pull, blob, file, err));
     (void)snprintf(target, sizeof target, "../../blobs/%s", file->hash);
     struct gm_error why;
-    const enum gm_status status = gm_path_alias(target, link, &why);
+    const enum gm_status status = gm_path_symlink_or_link(target, link, &why);
     /* Without links, as on exFAT, a new blob is moved into the snapshot, as huggingface_hub does.
        An older blob stays, since other revisions may refer to it. */
     if (status == GM_OK || status == GM_EXISTS ||
@@ -320,7 +320,7 @@ static enum gm_status file_check(struct pull *pull, const char *name,
                                  enum gm_status (*check)(void *, const char *, struct gm_error *),
                                  struct gm_error *err)
 {
-    const struct file *file = listed_find(pull, name);
+    const struct file *file = listed_file_find(pull, name);
     if (file == NULL || check == NULL)
         return GM_OK;
     GM_TRY(file_get(pull, file, err));
@@ -344,7 +344,7 @@ static enum gm_status folders_make(struct pull *pull, struct gm_error *err)
     return gm_dir_make(pull->snapshot, 0755, err);
 }
 
-static enum gm_status optional_find(struct pull *pull, const char *name, struct gm_error *err)
+static enum gm_status optional_file_find(struct pull *pull, const char *name, struct gm_error *err)
 {
     const enum gm_status status = file_find(pull, name, err);
     return status == GM_NOT_FOUND ? GM_OK : status;
@@ -352,16 +352,16 @@ static enum gm_status optional_find(struct pull *pull, const char *name, struct 
 
 /* Lists the optional files, including those that a provenance.json may refer to. The weights stay
    last in the list, since their presence makes a snapshot look complete. */
-static enum gm_status extras_find(struct pull *pull, struct gm_error *err)
+static enum gm_status optional_files_find(struct pull *pull, struct gm_error *err)
 {
     for (size_t i = 0; i < sizeof EXTRAS / sizeof *EXTRAS; i++)
-        GM_TRY(optional_find(pull, EXTRAS[i], err));
+        GM_TRY(optional_file_find(pull, EXTRAS[i], err));
     const char *const *name = pull->watch->recorded_names;
     if (name != NULL)
-        GM_TRY(optional_find(pull, RECORD, err));
-    for (; name != NULL && *name != NULL && listed_find(pull, RECORD) != NULL; name++) {
+        GM_TRY(optional_file_find(pull, RECORD, err));
+    for (; name != NULL && *name != NULL && listed_file_find(pull, RECORD) != NULL; name++) {
         if (strcmp(*name, WEIGHTS) != 0 && strcmp(*name, ADAPTER_WEIGHTS) != 0)
-            GM_TRY(optional_find(pull, *name, err));
+            GM_TRY(optional_file_find(pull, *name, err));
     }
     return GM_OK;
 }
@@ -385,10 +385,10 @@ static enum gm_status files_find(struct pull *pull, struct gm_error *err)
     GM_TRY(status == GM_NOT_FOUND ? adapter_find(pull, status, err) : status);
     GM_TRY(folders_make(pull, err));
     GM_TRY(file_check(pull, CONFIG, pull->watch->config_check, err));
-    GM_TRY(extras_find(pull, err));
+    GM_TRY(optional_files_find(pull, err));
     GM_TRY(file_check(pull, TOKENIZER, pull->watch->tokenizer_check, err));
     status = has_config ? weights_find(pull, err) : GM_UNSUPPORTED;
-    if (status != GM_UNSUPPORTED || listed_find(pull, INDEX) != NULL)
+    if (status != GM_UNSUPPORTED || listed_file_find(pull, INDEX) != NULL)
         return status;
     GM_TRY(adapter_find(pull, status, err));
     status = file_find(pull, ADAPTER_WEIGHTS, err);
@@ -407,7 +407,7 @@ static bool file_is_cached(const struct pull *pull, const struct file *file)
 }
 
 /* Returns the bytes left to fetch. A partial file counts only in a broker's or worker's pull. */
-static uint64_t missing_bytes(const struct pull *pull, const struct file *file)
+static uint64_t bytes_left_to_download(const struct pull *pull, const struct file *file)
 {
     char *path = pull->source != NULL ? gm_path_join(pull->blobs, file->hash) : NULL;
     const uint64_t begun_bytes = path != NULL ? gm_hub_part_bytes(path) : 0;
@@ -418,8 +418,8 @@ static uint64_t missing_bytes(const struct pull *pull, const struct file *file)
 }
 
 /* Finds a file that this pull lacks in the user's cache, if it has the right size there. */
-static bool cached_find(const struct pull *pull, const char *snapshot, const struct file *file,
-                        char out[static GM_PATH_MAX])
+static bool user_cache_file_find(const struct pull *pull, const char *snapshot,
+                                 const struct file *file, char out[static GM_PATH_MAX])
 {
     struct gm_file_info info;
     char *path = gm_path_join(snapshot, file->name);
@@ -440,15 +440,15 @@ static enum gm_status cached_link(struct pull *pull, const char *snapshot, struc
     char cached[GM_PATH_MAX];
     uint64_t total_bytes = 0;
     for (const struct file *file = pull->files; file < end; file++)
-        total_bytes += cached_find(pull, snapshot, file, cached) ? file->size_bytes : 0;
+        total_bytes += user_cache_file_find(pull, snapshot, file, cached) ? file->size_bytes : 0;
     if (total_bytes == 0)
         return GM_OK;
     GM_TRY(watch->reuse(watch->ctx, total_bytes, err));
     for (const struct file *file = pull->files; file < end; file++) {
         char *blob = gm_path_join(pull->blobs, file->hash);
-        if (blob != NULL && cached_find(pull, snapshot, file, cached) &&
+        if (blob != NULL && user_cache_file_find(pull, snapshot, file, cached) &&
             gm_hub_file_matches(cached, file->hash, file->size_bytes, watch->stopped, watch->ctx))
-            (void)!gm_path_alias(cached, blob, NULL);
+            (void)!gm_path_symlink_or_link(cached, blob, NULL);
         gm_mem_free(blob);
     }
     return watch->stopped(watch->ctx) ? gm_error_set(err, GM_CANCELLED, "stopped") : GM_OK;
@@ -468,7 +468,7 @@ static enum gm_status files_get(struct pull *pull, struct gm_error *err)
 {
     uint64_t total_bytes = 0;
     for (uint32_t i = 0; i < pull->file_count; i++)
-        total_bytes += missing_bytes(pull, &pull->files[i]);
+        total_bytes += bytes_left_to_download(pull, &pull->files[i]);
     GM_TRY(pull->watch->admit(pull->watch->ctx, total_bytes, err));
     pull->counting = true;
     for (uint32_t i = 0; i < pull->file_count; i++)
@@ -509,7 +509,7 @@ static char *public_mark_path(const char *name, const char *commit)
 }
 
 /* Marks the commit as public. A failure, as in a read-only cache, is ignored. */
-static void public_mark(const struct pull *pull)
+static void commit_mark_public(const struct pull *pull)
 {
     char *path = public_mark_path(pull->name, pull->revision);
     struct gm_file *file;
@@ -518,7 +518,8 @@ static void public_mark(const struct pull *pull)
     gm_mem_free(path);
 }
 
-static enum gm_status pull_do(struct pull *pull, const char *revision, struct gm_error *err)
+static enum gm_status model_files_download(struct pull *pull, const char *revision,
+                                           struct gm_error *err)
 {
     GM_TRY(gm_hub_http_open(&pull->http, pull->source, pull->watch, err));
     (void)snprintf(pull->revision, sizeof pull->revision, "%s", revision);
@@ -534,7 +535,7 @@ static enum gm_status pull_do(struct pull *pull, const char *revision, struct gm
     }
     GM_TRY(files_get(pull, err));
     if (pull->source == NULL && pull->http.login.token[0] == '\0')
-        public_mark(pull);
+        commit_mark_public(pull);
     return revision_write(pull, revision, err);
 }
 
@@ -549,7 +550,7 @@ static enum gm_status pull_run(const struct gm_hub_source *source, const struct 
     pull->watch = watch;
     pull->source = source;
     pull->file = file;
-    enum gm_status status = pull_do(pull, model->revision, err);
+    enum gm_status status = model_files_download(pull, model->revision, err);
     gm_hub_http_close(&pull->http);
     *folder = status == GM_OK ? pull->snapshot : NULL;
     if (status != GM_OK)
@@ -566,10 +567,10 @@ enum gm_status gm_hub_pull(const struct gm_hub_model *model, const struct gm_hub
     return pull_run(NULL, model, NULL, watch, folder, err);
 }
 
-enum gm_status gm_hub_pull_part(const struct gm_hub_source *source,
-                                const struct gm_hub_model *model, const char *file,
-                                const struct gm_hub_watch *watch, char **folder,
-                                struct gm_error *err)
+enum gm_status gm_hub_pull_file_or_weights(const struct gm_hub_source *source,
+                                           const struct gm_hub_model *model, const char *file,
+                                           const struct gm_hub_watch *watch, char **folder,
+                                           struct gm_error *err)
 {
     assert(gm_hub_is_commit(model->revision));
     return pull_run(source, model, file, watch, folder, err);

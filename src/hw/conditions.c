@@ -21,7 +21,7 @@ static char *share_name_write(char out[static GM_FIGURE_NAME_SIZE], uint32_t sub
     return out;
 }
 
-void gm_conditions_share_set(struct gm_report *report, uint32_t subject, double share)
+void gm_conditions_share_figure_add(struct gm_report *report, uint32_t subject, double share)
 {
     struct gm_figure *figure = gm_report_figure_add(&report->figures);
     if (figure == NULL)
@@ -36,7 +36,7 @@ void gm_conditions_share_set(struct gm_report *report, uint32_t subject, double 
     (void)share_name_write(figure->name, subject);
 }
 
-bool gm_conditions_is_share(const struct gm_figure *figure)
+bool gm_conditions_is_share_figure(const struct gm_figure *figure)
 {
     return figure->kind == GM_FIGURE_LAUNCH && strncmp(figure->name, PREFIX, strlen(PREFIX)) == 0;
 }
@@ -47,14 +47,14 @@ double gm_conditions_others_share(const struct gm_report *report, uint32_t subje
     (void)share_name_write(name, subject);
     for (uint32_t i = 0; i < report->figures.count; i++) {
         const struct gm_figure *figure = &report->figures.list[i];
-        if (gm_conditions_is_share(figure) && strcmp(figure->name, name) == 0)
+        if (gm_conditions_is_share_figure(figure) && strcmp(figure->name, name) == 0)
             return figure->samples_ns[0] > 1 ? fmin(1, (double)figure->samples_ns[0] / SECOND_NS)
                                              : 0;
     }
     return -1;
 }
 
-bool gm_conditions_throttle(const struct gm_report_sustained *run, uint64_t *reasons)
+bool gm_conditions_throttle_reasons_get(const struct gm_report_sustained *run, uint64_t *reasons)
 {
     bool known = false;
     *reasons = 0;

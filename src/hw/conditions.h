@@ -18,17 +18,17 @@ enum { GM_CONDITIONS_CPUS = GM_DEVICES_MAX };
 
 /* Records the share, from 0 to 1, of the CPUs' time or of a GPU's benchmark during which other
    programs used it. Nothing is recorded if the report is full. */
-void gm_conditions_share_set(struct gm_report *report, uint32_t subject, double share);
+void gm_conditions_share_figure_add(struct gm_report *report, uint32_t subject, double share);
 /* Returns the share that other programs used of `subject`, or a negative number if it is
    unknown. */
 double gm_conditions_others_share(const struct gm_report *report, uint32_t subject);
 /* Returns whether this entry of a report stores the share of other programs, rather than a
    measurement. */
-bool gm_conditions_is_share(const struct gm_figure *figure);
+bool gm_conditions_is_share_figure(const struct gm_figure *figure);
 
 /* Sets *reasons to all enum gm_throttle flags seen in a sustained run. Returns false if no sensor
    reported throttling state. */
-bool gm_conditions_throttle(const struct gm_report_sustained *run, uint64_t *reasons);
+bool gm_conditions_throttle_reasons_get(const struct gm_report_sustained *run, uint64_t *reasons);
 
 /* Accumulates how long other programs used a GPU during its benchmark. Initialize only
    `last_ns`. */

@@ -38,7 +38,7 @@ struct gm_lora_cut gm_kernel_times_size_choose(double flops_max)
     return cut;
 }
 
-static void launch_note(void *ctx, const char *name, uint64_t start_ns, uint64_t end_ns)
+static void kernel_time_record(void *ctx, const char *name, uint64_t start_ns, uint64_t end_ns)
 {
     struct gm_kernel_times *times = ctx;
     uint32_t at = 0;
@@ -52,10 +52,10 @@ static void launch_note(void *ctx, const char *name, uint64_t start_ns, uint64_t
     times->kernels[at].time_ns += end_ns - start_ns;
 }
 
-static void operation_note(void *ctx, const struct gm_program *program, uint32_t node,
-                           uint64_t start_ns, uint64_t end_ns)
+static void operation_time_record(void *ctx, const struct gm_program *program, uint32_t node,
+                                  uint64_t start_ns, uint64_t end_ns)
 {
-    launch_note(ctx, gm_op_find(program->nodes[node].op)->name, start_ns, end_ns);
+    kernel_time_record(ctx, gm_op_find(program->nodes[node].op)->name, start_ns, end_ns);
 }
 
 static int longest_first(const void *a, const void *b)
@@ -136,9 +136,9 @@ static enum gm_status results_hash(struct timing *t, enum gm_train_part part, st
     return GM_OK;
 }
 
-static enum gm_status part_run(struct timing *t, uint32_t variant,
-                               const struct gm_device_watch *watch, struct gm_hash *results,
-                               struct gm_error *err)
+static enum gm_status timed_phase_run(struct timing *t, uint32_t variant,
+                                      const struct gm_device_watch *watch, struct gm_hash *results,
+                                      struct gm_error *err)
 {
     const enum gm_train_part part =
         t->part == GM_TIMED_UPDATE ? GM_TRAIN_UPDATE : GM_TRAIN_GRADIENTS;
@@ -166,18 +166,18 @@ static enum gm_status part_run(struct timing *t, uint32_t variant,
 /* Runs the part four times, and compares the results. Two inputs alternate, so that a kernel that
    starts too early cannot find the right bytes left from the run before. The last run waits for
    every launch, as the conformance tests do. */
-static enum gm_status part_time(struct timing *t, struct gm_error *err)
+static enum gm_status phase_time_and_verify(struct timing *t, struct gm_error *err)
 {
-    struct gm_device_watch watch = {.ctx = t->out, .kernel = launch_note};
+    struct gm_device_watch watch = {.ctx = t->out, .kernel = kernel_time_record};
     struct gm_hash launched, captured, replayed, watched;
     if (t->step.device->kernel_at == NULL)
-        watch.operation = operation_note;
+        watch.operation = operation_time_record;
     if (t->part == GM_TIMED_UPDATE)
         GM_TRY(gm_train_step_run(&t->step, GM_TRAIN_GRADIENTS, err));
-    GM_TRY(part_run(t, 0, NULL, &launched, err));
-    GM_TRY(part_run(t, 1, NULL, &captured, err));
-    GM_TRY(part_run(t, 0, NULL, &replayed, err));
-    GM_TRY(part_run(t, 1, &watch, &watched, err));
+    GM_TRY(timed_phase_run(t, 0, NULL, &launched, err));
+    GM_TRY(timed_phase_run(t, 1, NULL, &captured, err));
+    GM_TRY(timed_phase_run(t, 0, NULL, &replayed, err));
+    GM_TRY(timed_phase_run(t, 1, &watch, &watched, err));
     t->out->same_bits = gm_hash_equal(&launched, &replayed) && gm_hash_equal(&captured, &watched);
     qsort(t->out->kernels, t->out->count, sizeof *t->out->kernels, longest_first);
     return GM_OK;
@@ -204,7 +204,7 @@ enum gm_status gm_kernel_times_measure(struct gm_device *device, const struct gm
         status = gm_train_step_prepare(
             &t.step, cut->batch, part <= GM_TIMED_EXPERTS ? cut->seq : TOKENS_MIN, profile, err);
     if (status == GM_OK)
-        status = part_time(&t, err);
+        status = phase_time_and_verify(&t, err);
     gm_decode_device_clear(&t.decoder);
     (void)gm_workspace_release(&t.workspace);
     gm_train_step_fini(&t.step);

@@ -112,8 +112,8 @@ static enum gm_status full_job_flops_count(const struct run *run, struct gm_erro
 
 /* Times the scaled-down step and extrapolates: the gradients by the number of operations, and the
    update by the number of layers. The first step is a warm-up. */
-static enum gm_status samples_take(const struct run *run, struct gm_train_step *step,
-                                   double layers_scale, struct gm_error *err)
+static enum gm_status step_times_measure(const struct run *run, struct gm_train_step *step,
+                                         double layers_scale, struct gm_error *err)
 {
     struct gm_figure *figure = run->figure;
     const double scale =
@@ -144,8 +144,8 @@ static enum gm_status scaled_job_measure(const struct run *run, const struct gm_
     if (status == GM_OK)
         status = gm_train_step_prepare(&step, cut->batch, cut->seq, profile, err);
     if (status == GM_OK)
-        status = samples_take(run, &step,
-                              (double)gm_shapes[run->job->shape].layers / cut->shape.layers, err);
+        status = step_times_measure(
+            run, &step, (double)gm_shapes[run->job->shape].layers / cut->shape.layers, err);
     gm_train_step_fini(&step);
     return status;
 }

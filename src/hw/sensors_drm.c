@@ -104,7 +104,8 @@ static void clock_read(const char *folder, const char *hwmon, struct gm_sensors_
 
 /* Reads the utilization and memory use. Intel reports only the GPU's idle time, and no memory
    totals. */
-static void load_read(struct drm_sensors *sensors, uint64_t now_ns, struct gm_sensors_reading *out)
+static void utilization_and_memory_read(struct drm_sensors *sensors, uint64_t now_ns,
+                                        struct gm_sensors_reading *out)
 {
     const char *folder = sensors->folder;
     const char *idle = strcmp(sensors->base.source, "xe") == 0
@@ -145,10 +146,11 @@ static void drm_read(struct gm_sensors *base, uint64_t now_ns, struct gm_sensors
     out->has_temperature = has_thermometer && gm_sensors_number_read(path, &out->temperature_mc);
     power_read(sensors, hwmon, now_ns, out);
     clock_read(sensors->folder, hwmon, out);
-    load_read(sensors, now_ns, out);
+    utilization_and_memory_read(sensors, now_ns, out);
 }
 
-static bool drm_programs(struct gm_sensors *base, uint64_t now_ns, struct gm_sensors_programs *out)
+static bool drm_gpu_processes_read(struct gm_sensors *base, uint64_t now_ns,
+                                   struct gm_sensors_programs *out)
 {
     struct drm_sensors *sensors = (struct drm_sensors *)base;
     return gm_fdinfo_read(&sensors->fdinfo, base, sensors->folder, now_ns, out) || base->closed;
@@ -162,7 +164,7 @@ static void drm_close(struct gm_sensors *base)
 enum gm_status gm_sensors_drm_open(const char *folder, struct gm_sensors **out,
                                    struct gm_error *err)
 {
-    static const struct gm_sensors_ops ops = {drm_read, drm_close, drm_programs};
+    static const struct gm_sensors_ops ops = {drm_read, drm_close, drm_gpu_processes_read};
     char path[PATH_SIZE], target[PATH_SIZE];
     *out = NULL;
     (void)snprintf(path, sizeof path, "%s/driver", folder);

@@ -39,7 +39,7 @@ static bool is_video_or_copy_engine(const char *engine)
 }
 
 /* Parses one line of an fdinfo file, and returns whether it held the client's id. */
-static bool line_take(char *line, struct gm_fdinfo_client *client, uint64_t *legacy_bytes)
+static bool fdinfo_line_parse(char *line, struct gm_fdinfo_client *client, uint64_t *legacy_bytes)
 {
     const char *key = gm_text_cut(&line, ':');
     char *unit;
@@ -84,7 +84,7 @@ static bool client_read(const struct search *search, uint32_t pid, uint32_t fd,
     const bool readable = gm_file_read(path, &text, NULL) == GM_OK;
     gm_buf_append(&text, "", 1);
     for (char *rest = readable && text.status == GM_OK ? (char *)text.data : NULL; rest != NULL;)
-        found = line_take(gm_text_cut(&rest, '\n'), out, &legacy_bytes) || found;
+        found = fdinfo_line_parse(gm_text_cut(&rest, '\n'), out, &legacy_bytes) || found;
     gm_buf_fini(&text);
     out->memory_bytes = gm_u64_max(out->memory_bytes, legacy_bytes);
     return found;

@@ -67,7 +67,8 @@ static void wddm_read(struct gm_sensors *base, uint64_t now_ns, struct gm_sensor
     out->memory_used_bytes = gm_u64_min(sensors->tally.memory_bytes, sensors->memory_total_bytes);
 }
 
-static bool wddm_programs(struct gm_sensors *base, uint64_t now_ns, struct gm_sensors_programs *out)
+static bool wddm_gpu_processes_read(struct gm_sensors *base, uint64_t now_ns,
+                                    struct gm_sensors_programs *out)
 {
     (void)now_ns;
     *out = ((struct wddm_sensors *)base)->tally.programs;
@@ -87,7 +88,7 @@ static void wddm_close(struct gm_sensors *base)
 enum gm_status gm_sensors_wddm_open(const struct gm_device_info *device, struct gm_sensors **out,
                                     struct gm_error *err)
 {
-    static const struct gm_sensors_ops ops = {wddm_read, wddm_close, wddm_programs};
+    static const struct gm_sensors_ops ops = {wddm_read, wddm_close, wddm_gpu_processes_read};
     struct gm_gpu_counters *counters = gm_gpu_counters_open(device->pci);
     *out = NULL;
     if (counters == NULL)

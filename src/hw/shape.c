@@ -24,8 +24,8 @@ uint64_t gm_shape_weight_count(const struct gm_shape *shape)
     return hidden * (shape->layers * layer + shape->vocab);
 }
 
-static enum gm_status base_new(const struct gm_shape *shape, struct gm_model **out,
-                               struct gm_error *err)
+static enum gm_status base_model_new(const struct gm_shape *shape, struct gm_model **out,
+                                     struct gm_error *err)
 {
     char text[CONFIG_SIZE];
     char experts[CONFIG_SIZE / 4] = "";
@@ -70,7 +70,7 @@ enum gm_status gm_shape_model_new(const struct gm_shape *shape, enum gm_dtype ba
                                   struct gm_model **out, struct gm_error *err)
 {
     struct gm_model *model;
-    GM_TRY(base_new(shape, &model, err));
+    GM_TRY(base_model_new(shape, &model, err));
     const enum gm_status status = lora_adapter_add(model, base, out, err);
     if (status != GM_OK)
         gm_model_free(model);

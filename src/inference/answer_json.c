@@ -42,8 +42,8 @@ json_t *gm_json_completion(const struct gm_token_io *speech, const struct gm_pro
     gm_answer_text_init(&text, speech, chat ? GM_ANSWER_CHAT : GM_ANSWER_TEXT, prompt.tokens,
                         prompt.count);
     for (uint32_t i = 0; i + answer->stopped < answer->count; i++)
-        gm_answer_text_add(&text, answer->tokens[i]);
-    json_t *message = gm_answer_text_end(&text);
+        gm_answer_text_token_add(&text, answer->tokens[i]);
+    json_t *message = gm_answer_text_to_message(&text);
     json_t *completion =
         chat ? json_pack("[O]", message) : json_incref(json_object_get(message, "content"));
     json_decref(message);

@@ -213,9 +213,9 @@ static void prompt_event_emit(const struct generation *run)
     struct gm_buf text;
     gm_buf_init(&text, SIZE_MAX);
     gm_token_io_decode(&run->model->speech, run->tokens, run->prompt_count, &text);
-    gm_call_event(run->call, json_pack("{s:s, s:o, s:o}", "event", "prompt", "prompt_tokens",
-                                       gm_json_tokens(run->tokens, run->prompt_count), "bytes",
-                                       gm_json_hex(text.data, text.size_bytes)));
+    gm_call_event_emit(run->call, json_pack("{s:s, s:o, s:o}", "event", "prompt", "prompt_tokens",
+                                            gm_json_tokens(run->tokens, run->prompt_count), "bytes",
+                                            gm_json_hex(text.data, text.size_bytes)));
     gm_buf_fini(&text);
 }
 
@@ -237,19 +237,19 @@ static void token_event_emit(struct generation *run, const uint32_t *token)
         return;
     gm_buf_init(&own, SIZE_MAX);
     gm_token_io_decode(&run->model->speech, token, token != NULL, &own);
-    gm_call_event(run->call,
-                  json_pack("{s:s, s:o*, s:o, s:o, s:o*}", "event", "token", "id",
-                            token != NULL ? json_integer(*token) : NULL, "text",
-                            gm_json_from_bytes(text), "bytes",
-                            gm_json_hex(own.data, own.size_bytes), "reasoning_content",
-                            reasoning.size_bytes > 0 ? gm_json_from_bytes(reasoning) : NULL));
+    gm_call_event_emit(run->call,
+                       json_pack("{s:s, s:o*, s:o, s:o, s:o*}", "event", "token", "id",
+                                 token != NULL ? json_integer(*token) : NULL, "text",
+                                 gm_json_from_bytes(text), "bytes",
+                                 gm_json_hex(own.data, own.size_bytes), "reasoning_content",
+                                 reasoning.size_bytes > 0 ? gm_json_from_bytes(reasoning) : NULL));
     gm_buf_fini(&own);
 }
 
-static json_t *answer_end(struct generation *run, const char *finish_reason)
+static json_t *answer_finish_as_json(struct generation *run, const char *finish_reason)
 {
     const bool has_text = run->model->speech.kind != GM_TOKEN_IO_NUMBERS;
-    json_t *message = gm_answer_text_end(&run->text);
+    json_t *message = gm_answer_text_to_message(&run->text);
     if (message == NULL)
         return NULL;
     token_event_emit(run, NULL);
@@ -267,7 +267,7 @@ static json_t *answer_end(struct generation *run, const char *finish_reason)
 
 /* ---- sampling ---- */
 
-static enum gm_status tokens_begin(struct generation *run, struct gm_error *err)
+static enum gm_status tokens_and_sampler_init(struct generation *run, struct gm_error *err)
 {
     const size_t count = run->ids.size_bytes / sizeof(uint32_t);
     const uint32_t vocab = run->model->writer.model->vocab;
@@ -291,7 +291,7 @@ static enum gm_status tokens_begin(struct generation *run, struct gm_error *err)
 }
 
 /* A base model's EOS token is often not the one that ends a turn. */
-static bool token_ends(const struct generation *run, uint32_t token)
+static bool is_stop_token(const struct generation *run, uint32_t token)
 {
     const gradmill_model *model = run->model;
     return gm_token_io_is_stop_token(&model->speech, token) ||
@@ -307,27 +307,27 @@ static enum gm_status tokens_sample(struct generation *run, struct gm_error *err
         uint32_t next;
         GM_TRY(gm_writer_next(&run->model->writer, &run->sampler, run->tokens, run->count, chosen,
                               &next, err));
-        stopped = token_ends(run, next);
+        stopped = is_stop_token(run, next);
         if (stopped)
             break;
         run->tokens[run->count++] = next;
-        gm_answer_text_add(&run->text, next);
+        gm_answer_text_token_add(&run->text, next);
         token_event_emit(run, &next);
     }
     const bool cancelled = !stopped && chosen < run->sampling.tokens;
     GM_TRY(gm_call_result(run->call,
-                          answer_end(run, stopped     ? "stop"
-                                          : cancelled ? "cancelled"
-                                                      : "length"),
+                          answer_finish_as_json(run, stopped     ? "stop"
+                                                     : cancelled ? "cancelled"
+                                                                 : "length"),
                           err));
     return cancelled ? GM_CANCELLED : GM_OK;
 }
 
-static enum gm_status generation_do(struct generation *run, struct gm_error *err)
+static enum gm_status prompt_read_and_generate(struct generation *run, struct gm_error *err)
 {
     GM_TRY(gm_sampling_read(&run->call->args, &run->sampling, err));
     GM_TRY(run->chat ? conversation_read(run, err) : prompt_read(run, err));
-    GM_TRY(tokens_begin(run, err));
+    GM_TRY(tokens_and_sampler_init(run, err));
     prompt_event_emit(run);
     gm_answer_text_init(&run->text, &run->model->speech,
                         run->chat ? GM_ANSWER_CHAT : GM_ANSWER_CONTINUATION, run->tokens,
@@ -344,7 +344,7 @@ static enum gm_status generation_run(struct gm_call *call, struct generation *ru
         return gm_error_set(err, GM_BUSY, "the model is in use by another call");
     run->call = call;
     gm_buf_init(&run->ids, SIZE_MAX);
-    const enum gm_status status = generation_do(run, err);
+    const enum gm_status status = prompt_read_and_generate(run, err);
     gm_sampler_fini(&run->sampler);
     gm_mem_free(run->tokens);
     gm_buf_fini(&run->ids);

@@ -46,7 +46,7 @@ static enum gm_status profile_read(const char *text, enum gm_profile *out, struc
     return gm_error_set(err, GM_USAGE, "--precision: \"%s\" is not f32, bf16 or a profile", text);
 }
 
-static bool is_among(const char *pattern, const char *path)
+static bool pattern_matches_path(const char *pattern, const char *path)
 {
     struct gm_files files;
     bool found = false;
@@ -123,7 +123,7 @@ static enum gm_status options_read(struct batch *run, struct gm_error *err)
         return gm_error_set(err, GM_USAGE, "give one of --resume and --overwrite, with --out");
     if (out == NULL || gm_path_info(out, &info, NULL) != GM_OK)
         return GM_OK;
-    if (info.kind != GM_KIND_FILE || is_among(run->prompts_path, out))
+    if (info.kind != GM_KIND_FILE || pattern_matches_path(run->prompts_path, out))
         return gm_error_set(err, GM_USAGE, "--out: %s is %s", out,
                             info.kind == GM_KIND_FILE ? "among the files of prompts"
                                                       : "not a regular file");
@@ -296,14 +296,15 @@ static enum gm_status line_emit(struct batch *run, json_t *line, struct gm_error
     }
     if (run->out.file != NULL)
         GM_TRY(gm_json_lines_append(&run->out, line, GM_F32_DIGITS, err));
-    gm_call_event(run->call,
-                  json_pack("{s:s, s:O, s:I, s:I, s:f}", "event", "answer", "answer", line, "done",
-                            (json_int_t)run->next + 1, "answers", (json_int_t)run->total,
-                            "tokens_per_s", (double)run->token_count / seconds_taken(run)));
+    gm_call_event_emit(run->call, json_pack("{s:s, s:O, s:I, s:I, s:f}", "event", "answer",
+                                            "answer", line, "done", (json_int_t)run->next + 1,
+                                            "answers", (json_int_t)run->total, "tokens_per_s",
+                                            (double)run->token_count / seconds_taken(run)));
     return GM_OK;
 }
 
-static enum gm_status answer_take(void *ctx, const struct gm_answer *answer, struct gm_error *err)
+static enum gm_status answer_emit_in_order(void *ctx, const struct gm_answer *answer,
+                                           struct gm_error *err)
 {
     struct batch *run = ctx;
     const size_t at = answer->number - run->next;
@@ -333,7 +334,7 @@ static enum gm_status answers_make(struct batch *run, struct gm_error *err)
                                          .temperature = run->sampling.temperature,
                                          .seed = run->sampling.seed,
                                          .stop = run->call->cancelled,
-                                         .answered = answer_take,
+                                         .answered = answer_emit_in_order,
                                          .ctx = run};
     const size_t first = run->next / run->answers, count = gm_prompts_count(&run->prompts) - first;
     struct gm_decode_request *requests = gm_mem_new(count, sizeof *requests);
@@ -411,7 +412,7 @@ static enum gm_status batch_begin(struct batch *run, struct gm_error *err)
     return gm_error_set(err, status, "%s", why.text);
 }
 
-static enum gm_status batch_do(struct batch *run, struct gm_error *err)
+static enum gm_status batch_generate_and_report(struct batch *run, struct gm_error *err)
 {
     const char *out = gm_args_value(&run->call->args, "--out");
     GM_TRY(options_read(run, err));
@@ -446,7 +447,7 @@ static enum gm_status batch_run(struct gm_call *call, struct batch *run, struct 
         return gm_error_set(err, GM_USAGE, "generating needs a model and a file of prompts");
     run->call = call;
     run->waiting = json_array();
-    const enum gm_status status = batch_do(run, err);
+    const enum gm_status status = batch_generate_and_report(run, err);
     json_decref(run->waiting);
     json_decref(run->columns);
     json_decref(run->variables);

@@ -14,15 +14,15 @@
 
 /* Reads the prompt settings of the job that trained the model. Without such a record, only the
    model's own files decide how it is prompted. */
-static enum gm_status training_read(struct gm_call *call, gradmill_model *model, const char *folder,
-                                    struct gm_error *err)
+static enum gm_status training_prompt_settings_read(struct gm_call *call, gradmill_model *model,
+                                                    const char *folder, struct gm_error *err)
 {
     struct gm_provenance record = {.root = NULL};
     struct gm_error why;
     if (gm_pretrained_has(folder, gm_provenance_file) &&
         gm_provenance_read(folder, &record, &why) != GM_OK)
         gm_call_log(call, GM_LOG_WARN, "the settings of the training are not used: %s", why.text);
-    model->defaults = gm_prompting_beyond_template(folder, record.job);
+    model->defaults = gm_prompting_missing_defaults(folder, record.job);
     model->data = json_incref(json_object_get(record.job, "data"));
     model->trained_plain = json_is_true(json_object_get(record.samples, "plain"));
     gm_provenance_fini(&record);
@@ -85,8 +85,8 @@ struct loading {
     struct gm_writer *writer;
 };
 
-static enum gm_status writer_open(const struct loading *loading, struct gm_device *device,
-                                  struct gm_error *err)
+static enum gm_status text_generator_open(const struct loading *loading, struct gm_device *device,
+                                          struct gm_error *err)
 {
     return (loading->apart ? gm_writer_open_apart : gm_writer_open_until)(
         loading->name, gm_args_value(&loading->call->args, "--base"), (uint32_t)loading->window,
@@ -95,7 +95,7 @@ static enum gm_status writer_open(const struct loading *loading, struct gm_devic
 
 static enum gm_status model_load_on_gpu(void *ctx, struct gm_devices *one, struct gm_error *err)
 {
-    return writer_open(ctx, one->devices[0], err);
+    return text_generator_open(ctx, one->devices[0], err);
 }
 
 /* Decides whether an adapter stays unmerged. Merging changes the rounding, so the choice never
@@ -131,11 +131,11 @@ static enum gm_status model_load(struct gm_call *call, const struct gm_model_ope
         model->device = gpu.devices[0];
     } else {
         GM_TRY(gm_device_from_args(args, gm_call_device_notes(call), &model->device, err));
-        GM_TRY(writer_open(&loading, model->device, err));
+        GM_TRY(text_generator_open(&loading, model->device, err));
     }
     gm_call_warn(call, &writer->source.warnings);
     GM_TRY(tokenizer_and_template_open(model, name, err));
-    GM_TRY(training_read(call, model, name, err));
+    GM_TRY(training_prompt_settings_read(call, model, name, err));
     const struct gm_model *adapted = writer->source.adapted;
     const char *mode = writer->model == adapted ? "unmerged" : "merged";
     return gm_call_result(call,

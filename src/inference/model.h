@@ -15,7 +15,7 @@ struct gradmill_model {
     struct gm_chat_template *template;
     struct gm_error no_template; /* Why `template` is NULL, if it is. */
     /* The system prompt and template variables that the model was trained with, from
-       gm_prompting_beyond_template. */
+       gm_prompting_missing_defaults. */
     json_t *defaults;
     json_t *data; /* The "data" section of the job that trained the model, or NULL. */
     /* The model was not trained on chats, and the user has not yet been warned. */

@@ -76,7 +76,7 @@ static enum gm_status draft_adapt_to_device(struct gm_draft *draft,
     return gm_draft_adapt_to_devices(draft, &target, fit, err);
 }
 
-static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_error *err)
+static enum gm_status gpu_memory_fit_check(void *ctx, struct gm_devices *one, struct gm_error *err)
 {
     struct gm_draft *draft = ctx;
     enum gm_draft_fit fit;
@@ -95,7 +95,7 @@ static enum gm_status device_choose(struct init *init, struct gm_devices *device
     const struct gm_args *args = &init->call->args;
     const struct gm_device_notes notes = gm_call_device_notices(init->call);
     enum gm_draft_fit fit;
-    GM_TRY(gm_gpu_choose(args, notes, gpu_trial, &init->draft, devices, err));
+    GM_TRY(gm_gpu_choose(args, notes, gpu_memory_fit_check, &init->draft, devices, err));
     if (devices->count > 0)
         return GM_OK;
     GM_TRY(gm_devices_open_for_training(args, notes, GM_PROFILE_EXACT, devices, err));
@@ -121,8 +121,8 @@ static enum gm_status seconds_estimate(const struct gm_composed *composed,
     return GM_OK;
 }
 
-static enum gm_status machine_plan(struct init *init, struct gm_train_devices *devices,
-                                   struct gm_error *err)
+static enum gm_status job_plan_for_this_machine(struct init *init, struct gm_train_devices *devices,
+                                                struct gm_error *err)
 {
     const struct gm_composed *composed = &init->draft.composed;
     const struct gm_placed *placed = &devices->placement.devices[0];
@@ -144,7 +144,7 @@ static enum gm_status machine_plan(struct init *init, struct gm_train_devices *d
 
 /* ---- for a broker ---- */
 
-static uint64_t column_of(const uint8_t *row, size_t column)
+static uint64_t row_u64_at_column(const uint8_t *row, size_t column)
 {
     return gm_load_u64(row + sizeof(uint64_t) * column);
 }
@@ -162,15 +162,16 @@ static enum gm_status broker_devices_fetch(struct gm_market *market,
     *count = gm_u64_min(rows.size_bytes / GM_SUPPLY_ROW_BYTES, GM_SUPPLY_ROWS);
     for (size_t i = 0; i < *count; i++) {
         const uint8_t *row = rows.data + i * GM_SUPPLY_ROW_BYTES;
-        const uint64_t native = (column_of(row, GM_SUPPLY_PROFILES) >> GM_SUPPLY_NATIVE_SHIFT) - 1;
+        const uint64_t native =
+            (row_u64_at_column(row, GM_SUPPLY_PROFILES) >> GM_SUPPLY_NATIVE_SHIFT) - 1;
         list[i] = (struct gm_init_card){
-            .memory_bytes = column_of(row, GM_SUPPLY_MEMORY_BYTES),
-            .host_bytes = column_of(row, GM_SUPPLY_HOST_BYTES),
-            .features = column_of(row, GM_SUPPLY_FEATURES),
-            .flops_per_s = (double)column_of(row, GM_SUPPLY_FLOPS_PER_S),
+            .memory_bytes = row_u64_at_column(row, GM_SUPPLY_MEMORY_BYTES),
+            .host_bytes = row_u64_at_column(row, GM_SUPPLY_HOST_BYTES),
+            .features = row_u64_at_column(row, GM_SUPPLY_FEATURES),
+            .flops_per_s = (double)row_u64_at_column(row, GM_SUPPLY_FLOPS_PER_S),
             .native = native < GM_PROFILE_END ? (enum gm_profile)native : GM_PROFILE_EXACT,
             .group_count = i < groups.size_bytes ? groups.data[i] : 1,
-            .trusted = column_of(row, GM_SUPPLY_TRUSTED) != 0};
+            .trusted = row_u64_at_column(row, GM_SUPPLY_TRUSTED) != 0};
         memory_bytes |= list[i].memory_bytes;
     }
     gm_reply_fini(&reply);
@@ -182,7 +183,7 @@ static enum gm_status broker_devices_fetch(struct gm_market *market,
 
 /* Adapts the draft to the broker's devices, and gets a price quote. A job that fits none of them is
    still written, since a larger device may join. */
-static enum gm_status broker_plan(struct gm_buyer *buyer, struct gm_error *err)
+static enum gm_status job_plan_for_broker(struct gm_buyer *buyer, struct gm_error *err)
 {
     struct init *init = buyer->ctx;
     struct gm_market *market = &buyer->market;
@@ -193,7 +194,7 @@ static enum gm_status broker_plan(struct gm_buyer *buyer, struct gm_error *err)
     enum gm_draft_fit fit;
     GM_TRY(broker_devices_fetch(market, list, &cards.count, err));
     cards.broker_features = gm_client_features(market->client);
-    const struct gm_draft_target target = gm_init_cards_target(&cards);
+    const struct gm_draft_target target = gm_init_cards_to_draft_target(&cards);
     GM_TRY(gm_draft_adapt_to_devices(&init->draft, &target, &fit, err));
     gm_composed_describe_marked(&init->draft.composed, market->tell, market->tell_ctx);
     if (init->draft.cost[0] != '\0')
@@ -241,7 +242,7 @@ static size_t cards_list(const struct gm_host_devices *hosts, size_t host_count,
     return count;
 }
 
-static enum gm_status hosts_plan(struct init *init, struct gm_error *err)
+static enum gm_status job_plan_for_hosts(struct init *init, struct gm_error *err)
 {
     struct gm_host_devices hosts[GM_HOSTS_MAX];
     struct gm_init_card list[GM_HOSTS_MAX];
@@ -251,7 +252,7 @@ static enum gm_status hosts_plan(struct init *init, struct gm_error *err)
     size_t count;
     GM_TRY(gm_hosts_survey(init->call, hosts, &count, err));
     cards.count = cards_list(hosts, count, list);
-    const struct gm_draft_target target = gm_init_cards_target(&cards);
+    const struct gm_draft_target target = gm_init_cards_to_draft_target(&cards);
     GM_TRY(gm_draft_adapt_to_devices(&init->draft, &target, &fit, err));
     if (fit == GM_DRAFT_TOO_LARGE)
         return gm_error_set(err, GM_LIMIT, "the job %s the memory of %s%s%s",
@@ -269,7 +270,7 @@ static enum gm_status file_create(const char *path, const char *text, struct gm_
     struct gm_file *file;
     GM_TRY(gm_file_open(path, GM_FILE_WRITE | GM_FILE_NEW | GM_FILE_STDIO, &file, err));
     const enum gm_status status = fprintf(gm_file_stdio(file), "%s\n", text) > 0
-                                      ? gm_file_finish(&file, err)
+                                      ? gm_file_close_checked(&file, err)
                                       : gm_error_stdio(err, path, "cannot write");
     gm_file_close(&file);
     if (status != GM_OK)
@@ -282,13 +283,14 @@ static enum gm_status job_write(struct init *init, struct gm_error *err)
     struct gm_draft *draft = &init->draft;
     GM_TRY(gm_draft_begin(draft, init->base, init->data, err));
     if (gm_args_has(&init->call->args, "--ssh")) {
-        GM_TRY(hosts_plan(init, err));
+        GM_TRY(job_plan_for_hosts(init, err));
     } else if (init->broker != NULL) {
         struct gm_buyer buyer = {.call = init->call, .ctx = init};
-        GM_TRY(gm_buyer_connected_run(&buyer, gm_buyer_settings(init->broker), broker_plan, err));
+        GM_TRY(gm_buyer_connected_run(&buyer, gm_buyer_settings(init->broker), job_plan_for_broker,
+                                      err));
     } else {
         struct gm_train_devices devices = {0};
-        const enum gm_status status = machine_plan(init, &devices, err);
+        const enum gm_status status = job_plan_for_this_machine(init, &devices, err);
         gm_devices_close(&devices.opened);
         GM_TRY(status);
     }

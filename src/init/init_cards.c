@@ -48,7 +48,7 @@ static enum gm_profile profile_choose(const struct gm_init_cards *cards)
 
 /* Names who is too old for version 3 of the job file, or returns NULL. A few outdated workers are
    ignored, since a large market always has some. */
-static const char *too_old(const struct gm_init_cards *cards)
+static const char *outdated_party_text(const struct gm_init_cards *cards)
 {
     double all = 0, older = 0;
     if ((cards->broker_features & GM_FEATURE_VERSION_3) == 0)
@@ -81,20 +81,20 @@ static enum gm_status cards_fit_check(const void *ctx, const struct gm_composed 
             continue;
         if (gm_fit_device_bytes(&sizes) <= card->memory_bytes)
             *out = GM_DRAFT_FITS;
-        else if (*out == GM_DRAFT_TOO_LARGE && gm_fit_segment(&sizes, &offer))
+        else if (*out == GM_DRAFT_TOO_LARGE && gm_fit_offer_can_run_segment(&sizes, &offer))
             *out = GM_DRAFT_OFFLOADS;
     }
     return GM_OK;
 }
 
-struct gm_draft_target gm_init_cards_target(const struct gm_init_cards *cards)
+struct gm_draft_target gm_init_cards_to_draft_target(const struct gm_init_cards *cards)
 {
     const double bf16 = native_speed_total(cards, commonest_bf16(cards));
     /* int8 is native on all GPUs, so it gains where only some of them share a bf16 profile. */
     struct gm_draft_target target = {
         .name = cards->name,
         .remote = true,
-        .too_old = too_old(cards),
+        .too_old = outdated_party_text(cards),
         .native = profile_choose(cards),
         .int8_gains = bf16 > 0 && 1.5 * bf16 < native_speed_total(cards, GM_PROFILE_EXACT),
         .holds = cards_fit_check,

@@ -22,6 +22,6 @@ struct gm_init_cards {
 };
 
 /* Returns the devices as a target for a draft job. It points to `cards`, which must outlive it. */
-struct gm_draft_target gm_init_cards_target(const struct gm_init_cards *cards);
+struct gm_draft_target gm_init_cards_to_draft_target(const struct gm_init_cards *cards);
 
 #endif

@@ -48,7 +48,8 @@ struct places {
     char here[GM_PATH_MAX], folder[GM_PATH_MAX];
 };
 
-static enum gm_status places_find(const char *job_path, struct places *out, struct gm_error *err)
+static enum gm_status job_and_current_folders_find(const char *job_path, struct places *out,
+                                                   struct gm_error *err)
 {
     char *named = gm_path_folder(job_path);
     if (named == NULL)
@@ -170,14 +171,14 @@ static enum gm_status adapter_setting_inherit(struct gm_draft *draft, const char
         json_decref(value);
         return GM_OK;
     }
-    gm_draft_explain(draft, field, "%s, because the adapter was trained so",
-                     json_abbreviate(text, value));
+    gm_draft_choice_explain(draft, field, "%s, because the adapter was trained so",
+                            json_abbreviate(text, value));
     return gm_draft_set(draft, section, field, value, err);
 }
 
 /* Returns the prompt settings that an adapter was trained with. Before version 3 of the job file,
    only the model card that `train` wrote has them. */
-static json_t *prompting_find(const char *folder)
+static json_t *adapter_prompt_settings_read(const char *folder)
 {
     json_t *record = gm_prompting_read(folder);
     if (record != NULL)
@@ -195,13 +196,14 @@ static enum gm_status adapter_settings_inherit(struct gm_draft *draft, const cha
 {
     static const char *const prompting[] = {"chat", "system", "chat_template_kwargs"};
     struct gm_model before = {0};
-    gm_draft_explain(draft, "adapter", "the training of %s goes on, with its rank and layers",
-                     json_string_value(gm_draft_get(draft, "adapter", "from")));
+    gm_draft_choice_explain(draft, "adapter",
+                            "the training of %s goes on, with its rank and layers",
+                            json_string_value(gm_draft_get(draft, "adapter", "from")));
     GM_TRY(gm_adapter_quant_read(folder, &before, err));
     if (gm_dtype_is_quant(before.quantize))
         GM_TRY(adapter_setting_inherit(draft, "model", "quantize",
                                        json_string(gm_dtype_name(before.quantize)), err));
-    json_t *record = prompting_find(folder);
+    json_t *record = adapter_prompt_settings_read(folder);
     enum gm_status status = GM_OK;
     for (size_t i = 0; i < sizeof prompting / sizeof *prompting && status == GM_OK; i++)
         status = adapter_setting_inherit(draft, "data", prompting[i],
@@ -225,8 +227,9 @@ static enum gm_status adapter_choose(struct gm_draft *draft, const struct places
     }
     if (!json_is_object(adapter) || json_object_size(adapter) > 0)
         return GM_OK;
-    gm_draft_explain(draft, "adapter",
-                     "LoRA of rank 16, because it needs far less memory than training all weights");
+    gm_draft_choice_explain(
+        draft, "adapter",
+        "LoRA of rank 16, because it needs far less memory than training all weights");
     return gm_draft_set(draft, NULL, "adapter", json_pack("{s:i, s:i}", "rank", 16, "alpha", 32),
                         err);
 }
@@ -276,17 +279,18 @@ static enum gm_status splits_explain(struct gm_draft *draft, const struct places
     if (unused > 0)
         gm_text_append(rest, sizeof rest, "; %zu other data file%s not used", unused,
                        unused == 1 ? " is" : "s are");
-    gm_draft_explain(draft, "path", "%s (%zu file%s)%s",
-                     json_abbreviate(text, gm_draft_get(draft, "data", "path")),
-                     of[GM_USE_TRAINING].count, gm_text_s(of[GM_USE_TRAINING].count), rest);
+    gm_draft_choice_explain(draft, "path", "%s (%zu file%s)%s",
+                            json_abbreviate(text, gm_draft_get(draft, "data", "path")),
+                            of[GM_USE_TRAINING].count, gm_text_s(of[GM_USE_TRAINING].count), rest);
     if (!validates)
         return GM_OK;
     json_t *path = patterns_json(places, splits->root, of[GM_USE_VALIDATION].patterns);
     if (path == NULL)
         return non_utf8_path_error(err);
-    gm_draft_explain(draft, "validation", "%s, because that is the dataset's validation split%s",
-                     json_abbreviate(text, path),
-                     rival[0] != '\0' ? " that goes best with the training split" : "");
+    gm_draft_choice_explain(draft, "validation",
+                            "%s, because that is the dataset's validation split%s",
+                            json_abbreviate(text, path),
+                            rival[0] != '\0' ? " that goes best with the training split" : "");
     return gm_draft_set(draft, "data", "validation", path, err);
 }
 
@@ -302,7 +306,7 @@ static enum gm_status thinking_choose(struct gm_draft *draft, const char *patter
     static const char name[] = "enable_thinking";
     const json_t *given = rules->defaults.variables;
     if (!survey->chats || survey->kind == GM_SURVEY_PROMPTS ||
-        json_object_get(given, name) != NULL || !gm_templates_mention(rules->model, name) ||
+        json_object_get(given, name) != NULL || !gm_chat_templates_contain(rules->model, name) ||
         gm_records_have_reasoning(pattern,
                                   survey->columns != NULL ? survey->columns : rules->columns,
                                   draft->call->cancelled))
@@ -312,14 +316,14 @@ static enum gm_status thinking_choose(struct gm_draft *draft, const char *patter
         json_decref(variables);
         return gm_error_no_memory(err);
     }
-    gm_draft_explain(draft, "thinking", "off (\"%s\": false), because no record has reasoning",
-                     name);
+    gm_draft_choice_explain(draft, "thinking",
+                            "off (\"%s\": false), because no record has reasoning", name);
     return gm_draft_set(draft, "data", "chat_template_kwargs", variables, err);
 }
 
-static enum gm_status job_survey(struct gm_draft *draft, struct gm_composed *partial,
-                                 enum gm_survey_kind wanted, struct gm_survey *out,
-                                 struct gm_error *err)
+static enum gm_status job_data_survey(struct gm_draft *draft, struct gm_composed *partial,
+                                      enum gm_survey_kind wanted, struct gm_survey *out,
+                                      struct gm_error *err)
 {
     struct gm_model_files files;
     struct gm_text_rules rules;
@@ -328,7 +332,7 @@ static enum gm_status job_survey(struct gm_draft *draft, struct gm_composed *par
     GM_TRY(gm_job_model_load(partial->job, &partial->model, err));
     GM_TRY(gm_compose_files_inherit(partial, err));
     /* A missing tokenizer is ignored: prompts need none, and other jobs report it later. */
-    if (gm_compose_rules_open(partial, false, &files, &rules, NULL) != GM_OK) {
+    if (gm_compose_text_rules_open(partial, false, &files, &rules, NULL) != GM_OK) {
         files = (struct gm_model_files){0};
         rules = (struct gm_text_rules){.model = &files, .columns = partial->job->data.columns};
     }
@@ -355,8 +359,8 @@ static enum gm_status records_survey(struct gm_draft *draft, struct gm_survey *o
     enum gm_status status =
         text != NULL ? gm_job_open(&source, &partial.job, err) : gm_error_no_memory(err);
     if (status == GM_OK && partial.job->data.kind == GM_DATA_TEXT)
-        status = job_survey(draft, &partial,
-                            chooses ? GM_SURVEY_ANY : kinds[partial.job->objective], out, err);
+        status = job_data_survey(draft, &partial,
+                                 chooses ? GM_SURVEY_ANY : kinds[partial.job->objective], out, err);
     gm_composed_fini(&partial);
     gm_mem_free(text);
     return status;
@@ -388,13 +392,13 @@ static enum gm_status labels_propose(struct gm_draft *draft, const char *data,
         return gm_error_set(err, GM_INVALID, "%.200s has texts with labels; %s", data, advice);
     gm_call_log(draft->call, GM_LOG_WARN, "only the texts are learned, and not \"%s\"; %s", label,
                 advice);
-    gm_draft_explain(draft, "columns", "none, so \"%s\" is ignored; %s", label, advice);
+    gm_draft_choice_explain(draft, "columns", "none, so \"%s\" is ignored; %s", label, advice);
     return GM_OK;
 }
 
 /* Tells the user which text columns the guessed mapping leaves out, since the answers may depend on
    them. */
-static void left_out_explain(struct gm_draft *draft, const struct gm_survey *survey)
+static void unused_columns_explain(struct gm_draft *draft, const struct gm_survey *survey)
 {
     char names[GM_ERROR_TEXT_SIZE] = "";
     const char *name;
@@ -409,10 +413,11 @@ static void left_out_explain(struct gm_draft *draft, const struct gm_survey *sur
     if (shown_count < count)
         gm_text_append(names, sizeof names, " and %zu more", count - shown_count);
     if (count > 0)
-        gm_draft_explain(draft, "left_out",
-                         "%s %s text that the model will not see; --columns can add it with a "
-                         "template, as in '{\"instruction\": \"{{ title }}: {{ question }}\"}'",
-                         names, count == 1 ? "has" : "have");
+        gm_draft_choice_explain(
+            draft, "left_out",
+            "%s %s text that the model will not see; --columns can add it with a "
+            "template, as in '{\"instruction\": \"{{ title }}: {{ question }}\"}'",
+            names, count == 1 ? "has" : "have");
 }
 
 static enum gm_status survey_apply(struct gm_draft *draft, const char *data,
@@ -430,16 +435,16 @@ static enum gm_status survey_apply(struct gm_draft *draft, const char *data,
     char columns[SHOWN_CHARS];
     if (gm_draft_get(draft, NULL, "objective") == NULL) {
         draft->unreadable = survey->unreadable && survey->kind == GM_SURVEY_SAMPLES;
-        gm_draft_explain(draft, "objective", "%s, because %s", name,
-                         objectives[survey->kind].reason);
+        gm_draft_choice_explain(draft, "objective", "%s, because %s", name,
+                                objectives[survey->kind].reason);
         GM_TRY(gm_draft_set(draft, NULL, "objective", json_string(name), err));
     }
     if (survey->labels != NULL)
         return labels_propose(draft, data, survey, err);
     if (survey->columns == NULL)
         return GM_OK;
-    gm_draft_explain(draft, "columns", "%s, by their names",
-                     json_abbreviate(columns, survey->columns));
+    gm_draft_choice_explain(draft, "columns", "%s, by their names",
+                            json_abbreviate(columns, survey->columns));
     return gm_draft_set(draft, "data", "columns", json_incref(survey->columns), err);
 }
 
@@ -453,9 +458,9 @@ static enum gm_status options_apply(struct gm_draft *draft, struct gm_error *err
     struct gm_subset subset;
     GM_TRY(gm_args_subset(args, &subset, err));
     if (subset.count > 0) {
-        gm_draft_explain(draft, "sample",
-                         "at most %" PRIu64 " records, drawn with the seed %" PRIu64, subset.count,
-                         subset.seed);
+        gm_draft_choice_explain(draft, "sample",
+                                "at most %" PRIu64 " records, drawn with the seed %" PRIu64,
+                                subset.count, subset.seed);
         GM_TRY(gm_draft_set(draft, "data", "sample", json_integer((json_int_t)subset.count), err));
         GM_TRY(
             gm_draft_set(draft, "data", "sample_seed", json_integer((json_int_t)subset.seed), err));
@@ -493,7 +498,7 @@ static enum gm_status data_choose(struct gm_draft *draft, const char *base, cons
 {
     struct places places;
     struct gm_survey survey = {.kind = GM_SURVEY_SAMPLES};
-    GM_TRY(places_find(draft->path, &places, err));
+    GM_TRY(job_and_current_folders_find(draft->path, &places, err));
     draft->choices = json_object();
     draft->job =
         json_pack("{s:i, s:o, s:{}, s:{}}", "version", 3, "name", name_json(data), "model", "data");
@@ -510,7 +515,7 @@ static enum gm_status data_choose(struct gm_draft *draft, const char *base, cons
     enum gm_status status = records_survey(draft, &survey, err);
     if (status == GM_OK)
         status = survey_apply(draft, data, &survey, err);
-    left_out_explain(draft, &survey);
+    unused_columns_explain(draft, &survey);
     gm_survey_fini(&survey);
     return status;
 }

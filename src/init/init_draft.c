@@ -32,7 +32,7 @@ enum gm_status gm_draft_set(struct gm_draft *draft, const char *section, const c
     return json_object_set_new(object, field, value) == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-void gm_draft_explain(struct gm_draft *draft, const char *field, const char *format, ...)
+void gm_draft_choice_explain(struct gm_draft *draft, const char *field, const char *format, ...)
 {
     char reason[2 * GM_ERROR_TEXT_SIZE];
     va_list arguments;
@@ -103,7 +103,8 @@ static enum gm_status shared_system_prompt_adopt(struct gm_draft *draft,
     const char *system = draft->composed.text.prompting.system;
     if (system[0] == '\0' || gm_draft_get(draft, "data", "system") != NULL)
         return GM_OK;
-    gm_draft_explain(draft, "system", "that of all conversations, so that the result keeps it");
+    gm_draft_choice_explain(draft, "system",
+                            "that of all conversations, so that the result keeps it");
     GM_TRY(gm_draft_set(draft, "data", "system", json_string(system), err));
     return gm_draft_fit_check(draft, target, fit, err);
 }
@@ -115,7 +116,8 @@ static enum gm_status version_choose(struct gm_draft *draft, const struct gm_dra
 {
     if (!draft->version_open || target->too_old == NULL)
         return GM_OK;
-    gm_draft_explain(draft, "version", "2, because %s too old for version 3", target->too_old);
+    gm_draft_choice_explain(draft, "version", "2, because %s too old for version 3",
+                            target->too_old);
     return gm_draft_set(draft, NULL, "version", json_integer(2), err);
 }
 
@@ -133,12 +135,12 @@ static enum gm_status precision_choose(struct gm_draft *draft, const struct gm_d
         gm_draft_get(draft, NULL, "profile") != NULL)
         return GM_OK;
     if (gm_profile_is_tensor(target->native)) {
-        gm_draft_explain(draft, "profile", "%s, because that is the native bf16 of %s%s", native,
-                         target->name, int8);
+        gm_draft_choice_explain(draft, "profile", "%s, because that is the native bf16 of %s%s",
+                                native, target->name, int8);
         return gm_draft_set(draft, NULL, "profile", json_string(native), err);
     }
-    gm_draft_explain(draft, "precision", "f32, because %s would have to emulate bf16%s",
-                     target->name, int8);
+    gm_draft_choice_explain(draft, "precision", "f32, because %s would have to emulate bf16%s",
+                            target->name, int8);
     return gm_draft_set(draft, NULL, "precision", json_string("f32"), err);
 }
 
@@ -155,13 +157,14 @@ static enum gm_status shards_for_gpus_choose(struct gm_draft *draft,
     if (target->cards_hint != NULL)
         gm_text_append(hint, sizeof hint, " (%s)", target->cards_hint);
     if (choice.batch_for_all == 0)
-        gm_draft_explain(draft, "shards", "%u, so that %u cards can share each step%s",
-                         choice.shards, target->card_count, hint);
+        gm_draft_choice_explain(draft, "shards", "%u, so that %u cards can share each step%s",
+                                choice.shards, target->card_count, hint);
     else
-        gm_draft_explain(draft, "shards",
-                         "%u, because more would raise the samples in a step; --set train.batch=%u "
-                         "would use all %u cards%s",
-                         choice.shards, choice.batch_for_all, target->card_count, hint);
+        gm_draft_choice_explain(
+            draft, "shards",
+            "%u, because more would raise the samples in a step; --set train.batch=%u "
+            "would use all %u cards%s",
+            choice.shards, choice.batch_for_all, target->card_count, hint);
     if (choice.shards == job->train.shards)
         return GM_OK;
     GM_TRY(gm_init_shards_set(draft, choice.shards, err));

@@ -63,7 +63,7 @@ void gm_draft_fini(struct gm_draft *draft);
 json_t *gm_draft_get(const struct gm_draft *draft, const char *section, const char *field);
 enum gm_status gm_draft_set(struct gm_draft *draft, const char *section, const char *field,
                             json_t *value, struct gm_error *err) GM_MUST_USE;
-void gm_draft_explain(struct gm_draft *draft, const char *field, const char *format, ...)
+void gm_draft_choice_explain(struct gm_draft *draft, const char *field, const char *format, ...)
     GM_PRINTF(3, 4);
 /* Returns the draft job as allocated JSON text, or NULL if memory runs out. */
 char *gm_draft_text(const struct gm_draft *draft) GM_MUST_USE;

@@ -44,8 +44,8 @@ struct fitting {
 
 /* ---- trials ---- */
 
-static enum gm_status change_try(const struct fitting *f, struct change change,
-                                 enum gm_draft_fit *fit, struct gm_error *err)
+static enum gm_status change_apply_and_check_fit(const struct fitting *f, struct change change,
+                                                 enum gm_draft_fit *fit, struct gm_error *err)
 {
     struct gm_draft *draft = f->draft;
     json_decref(draft->job);
@@ -62,7 +62,7 @@ static enum gm_status change_try(const struct fitting *f, struct change change,
 }
 
 /* Caches a trial. If the draft does not fit, this also lists the numbers of shards to try next. */
-static enum gm_status trial_keep(struct fitting *f, struct trial *trial, struct gm_error *err)
+static enum gm_status fit_trial_cache(struct fitting *f, struct trial *trial, struct gm_error *err)
 {
     if (trial->change.shards == 0 && trial->fit != GM_DRAFT_FITS && f->shards_unit != 0)
         GM_TRY(gm_init_shards_list(&f->draft->composed, f->shards_unit, &trial->more, err));
@@ -72,8 +72,8 @@ static enum gm_status trial_keep(struct fitting *f, struct trial *trial, struct 
 
 /* Tests how the job fits with a change, or finds that in the cache. A change that makes the job
    invalid, such as a "seq" that drops all records, counts as not fitting. */
-static enum gm_status trial_make(struct fitting *f, struct change change, struct trial *out,
-                                 struct gm_error *err)
+static enum gm_status fit_trial_find_or_run(struct fitting *f, struct change change,
+                                            struct trial *out, struct gm_error *err)
 {
     for (size_t i = 0; i < gm_u64_min(f->trial_count, TRIALS_KEPT); i++) {
         *out = f->trials[i];
@@ -82,9 +82,9 @@ static enum gm_status trial_make(struct fitting *f, struct change change, struct
             return GM_OK;
     }
     *out = (struct trial){.change = change, .fit = GM_DRAFT_TOO_LARGE};
-    const enum gm_status status = change_try(f, change, &out->fit, err);
+    const enum gm_status status = change_apply_and_check_fit(f, change, &out->fit, err);
     if (status == GM_OK)
-        return trial_keep(f, out, err);
+        return fit_trial_cache(f, out, err);
     return status == GM_CANCELLED || status == GM_NO_MEMORY ? status : GM_OK;
 }
 
@@ -94,12 +94,12 @@ static enum gm_status shards_find(struct fitting *f, enum gm_draft_fit needed, b
                                   struct change *change, bool *found, struct gm_error *err)
 {
     struct trial own, trial;
-    GM_TRY(trial_make(f, *change, &own, err));
+    GM_TRY(fit_trial_find_or_run(f, *change, &own, err));
     *found = own.fit <= needed;
     for (uint32_t low = 0, high = *found ? 0 : own.more.count; low < high;) {
         const uint32_t at = *found ? low + (high - low) / 2 : high - 1;
-        GM_TRY(trial_make(f, (struct change){change->seq, own.more.shards[at], change->quantize},
-                          &trial, err));
+        GM_TRY(fit_trial_find_or_run(
+            f, (struct change){change->seq, own.more.shards[at], change->quantize}, &trial, err));
         if (trial.fit > needed) {
             low = at + 1;
             continue;
@@ -154,8 +154,8 @@ static enum gm_status seq_fits(struct fitting *f, uint64_t seq, bool *fits, stru
 }
 
 /* Finds about the largest "seq" below `high` that fits, or 0. `first` is tried first. */
-static enum gm_status seq_find(struct fitting *f, uint64_t first, uint64_t high, uint64_t *out,
-                               struct gm_error *err)
+static enum gm_status longest_fitting_seq_find(struct fitting *f, uint64_t first, uint64_t high,
+                                               uint64_t *out, struct gm_error *err)
 {
     uint64_t low = SEQ_LEAST - SEQ_UNIT;
     *out = 0;
@@ -176,8 +176,8 @@ static enum gm_status seq_find(struct fitting *f, uint64_t first, uint64_t high,
 /* Looks for a shorter sequence length that fits and truncates few records. If some are truncated
    anyway, it takes the shortest length that loses no others, so that they do not set the length for
    all. */
-static enum gm_status seq_choose(struct fitting *f, uint64_t own, struct change *out, bool *found,
-                                 struct gm_error *err)
+static enum gm_status shorter_seq_choose(struct fitting *f, uint64_t own, struct change *out,
+                                         bool *found, struct gm_error *err)
 {
     const struct gm_composed *composed = &f->draft->composed;
     const uint64_t allowed =
@@ -185,8 +185,9 @@ static enum gm_status seq_choose(struct fitting *f, uint64_t own, struct change 
                    records_cut_count(f, own));
     char loss[GM_SEQ_LOSS_CHARS];
     uint64_t seq;
-    GM_TRY(seq_find(f, gm_u64_min(shortest_seq_within_loss(f, allowed, SEQ_LEAST, own), own - 1),
-                    own, &seq, err));
+    GM_TRY(longest_fitting_seq_find(
+        f, gm_u64_min(shortest_seq_within_loss(f, allowed, SEQ_LEAST, own), own - 1), own, &seq,
+        err));
     if (seq == 0)
         return GM_OK;
     const uint64_t lost = records_cut_count(f, seq);
@@ -211,16 +212,17 @@ static void change_explain(const struct fitting *f, struct change change, enum g
     const char *name = f->target->name;
     char loss[GM_SEQ_LOSS_CHARS];
     if (change.shards != 0)
-        gm_draft_explain(draft, "shards", "%u, because fewer do not fit the memory of %s",
-                         change.shards, name);
+        gm_draft_choice_explain(draft, "shards", "%u, because fewer do not fit the memory of %s",
+                                change.shards, name);
     if (change.quantize)
-        gm_draft_explain(draft, "quantize",
-                         "nf4, because the base does not fit the memory of %s otherwise", name);
+        gm_draft_choice_explain(draft, "quantize",
+                                "nf4, because the base does not fit the memory of %s otherwise",
+                                name);
     if (fit == GM_DRAFT_OFFLOADS)
-        gm_draft_explain(draft, "memory", "the job fits %s only with host memory, which is slower",
-                         name);
+        gm_draft_choice_explain(draft, "memory",
+                                "the job fits %s only with host memory, which is slower", name);
     if (change.seq != 0)
-        gm_draft_explain(
+        gm_draft_choice_explain(
             draft, "seq", "%" PRIu64 ", so that the job fits the memory of %s; that %s", change.seq,
             name, gm_seq_loss_text(loss, gm_composed_seq_loss(&draft->composed, change.seq)));
 }
@@ -231,13 +233,13 @@ static enum gm_status change_choose(struct fitting *f, enum gm_draft_fit *fit, s
     const uint64_t seq = job->data.batched && job->train.seq_open ? job->train.seq : 0;
     struct change change;
     bool found;
-    GM_TRY(trial_keep(f, &(struct trial){.fit = *fit}, err));
+    GM_TRY(fit_trial_cache(f, &(struct trial){.fit = *fit}, err));
     GM_TRY(mildest_change_find(f, 0, &change, &found, err));
     if (!found && seq > SEQ_LEAST)
-        GM_TRY(seq_choose(f, seq, &change, &found, err));
+        GM_TRY(shorter_seq_choose(f, seq, &change, &found, err));
     if (!found)
         change = (struct change){.quantize = f->quantizes};
-    GM_TRY(change_try(f, change, fit, err));
+    GM_TRY(change_apply_and_check_fit(f, change, fit, err));
     change_explain(f, change, *fit);
     return GM_OK;
 }

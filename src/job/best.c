@@ -11,7 +11,7 @@ bool gm_best_loss_diverged(uint32_t bits)
     return bits != GM_LOSS_UNKNOWN && (bits & exponent) == exponent;
 }
 
-bool gm_best_add(struct gm_best *best, uint32_t step, float loss)
+bool gm_best_update_if_lower(struct gm_best *best, uint32_t step, float loss)
 {
     if (step == 0 || !isfinite(loss) || (best->step != 0 && loss >= best->loss))
         return false;
@@ -46,7 +46,7 @@ struct gm_best gm_best_find(const struct gm_recipe *recipe, struct gm_bytes curv
         step = step < recipe->step_count ? step : recipe->step_count;
         if (step > until)
             break;
-        (void)gm_best_add(&best, (uint32_t)step, gm_best_loss(curve, (uint32_t)step));
+        (void)gm_best_update_if_lower(&best, (uint32_t)step, gm_best_loss(curve, (uint32_t)step));
     }
     return best;
 }

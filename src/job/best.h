@@ -22,7 +22,7 @@ struct gm_best {
 
 /* Adds an evaluation, in step order, and returns whether it is the new best. Among equal losses the
    earliest wins, and NaN never does. */
-bool gm_best_add(struct gm_best *best, uint32_t step, float loss);
+bool gm_best_update_if_lower(struct gm_best *best, uint32_t step, float loss);
 /* Returns the step after which the job ends, unless an evaluation before then improves on
    `best`. */
 uint32_t gm_best_last_step(const struct gm_recipe *recipe, struct gm_best best);

@@ -30,13 +30,13 @@ uint64_t gm_card_people_round_up(uint64_t people)
     return (people + unit - 1) / unit * unit;
 }
 
-uint64_t gm_card_people(const struct gm_card *card)
+uint64_t gm_card_people_count(const struct gm_card *card)
 {
     return card->x.dims[0];
 }
 
 /* Writes a tensor's type and shape without the first dimension, for example "u8[1,28,28]". */
-static void desc_put(char *out, size_t size, const struct gm_tensor_desc *desc)
+static void dtype_and_shape_format(char *out, size_t size, const struct gm_tensor_desc *desc)
 {
     size_t length = (size_t)snprintf(out, size, "%s[", gm_dtype_name(desc->dtype));
     for (uint32_t i = 1; i < desc->rank && length < size; i++)
@@ -52,17 +52,17 @@ static const char v2_mark[] = "v2";
 char *gm_card_text(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card)
 {
     char x[GM_TENSOR_TEXT_CHARS], y[GM_TENSOR_TEXT_CHARS], hex[GM_HASH_HEX_SIZE];
-    desc_put(x, sizeof x, &card->x);
+    dtype_and_shape_format(x, sizeof x, &card->x);
     if (card->classes > 0)
         (void)snprintf(y, sizeof y, "%" PRIu64, card->classes);
     else
-        desc_put(y, sizeof y, &card->y);
+        dtype_and_shape_format(y, sizeof y, &card->y);
     if (card->text) {
         (void)snprintf(x, sizeof x, "%s", text_type);
         (void)snprintf(y, sizeof y, "%s", text_type);
     }
     (void)snprintf(out, GM_CARD_TEXT_SIZE, "%s:%.100s:%.100s:%" PRIu64 ":%s", card->name, x, y,
-                   gm_card_people(card), gm_hash_hex(hex, &card->commitment));
+                   gm_card_people_count(card), gm_hash_hex(hex, &card->commitment));
     const size_t length = strlen(out);
     const bool v2 = card->sum_version == GM_SECAGG_V2;
     if (card->hides)
@@ -74,8 +74,8 @@ char *gm_card_text(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card)
 char *gm_card_schema(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card)
 {
     char x[GM_TENSOR_TEXT_CHARS], y[GM_TENSOR_TEXT_CHARS];
-    desc_put(x, sizeof x, &card->x);
-    desc_put(y, sizeof y, &card->y);
+    dtype_and_shape_format(x, sizeof x, &card->x);
+    dtype_and_shape_format(y, sizeof y, &card->y);
     if (card->text)
         (void)snprintf(out, GM_CARD_TEXT_SIZE, "%s", text_type);
     else if (card->classes > 0)

@@ -40,7 +40,7 @@ enum gm_status gm_card_parse(struct gm_card *out, const char *text,
                              struct gm_error *err) GM_MUST_USE;
 /* Returns the hash by which tasks refer to the dataset. It does not depend on `sum_version`. */
 struct gm_hash gm_card_root(const struct gm_card *card);
-uint64_t gm_card_people(const struct gm_card *card);
+uint64_t gm_card_people_count(const struct gm_card *card);
 /* Rounds a number of people up to two significant digits, and to a multiple of ten. */
 uint64_t gm_card_people_round_up(uint64_t people);
 

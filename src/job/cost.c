@@ -27,8 +27,8 @@ uint64_t gm_cost_trusted_flops(const struct gm_program *program)
     return moved > flops ? moved : flops;
 }
 
-static double trusted_flops(const struct gm_recipe *recipe,
-                            const struct gm_recipe_programs *programs, struct gm_task_id id)
+static double task_trusted_flops(const struct gm_recipe *recipe,
+                                 const struct gm_recipe_programs *programs, struct gm_task_id id)
 {
     const struct gm_program *program = gm_graph_program(recipe, programs, id);
     return program == NULL ? 0 : (double)gm_cost_trusted_flops(program);
@@ -42,7 +42,7 @@ static double reductions_flops(const struct gm_recipe *recipe,
         for (uint32_t i = 0; i < gm_graph_width(recipe, level); i++) {
             const struct gm_task_id id = {GM_TASK_REDUCE, 0, level, i};
             if (gm_graph_operands(recipe, id).count > 1)
-                sum += trusted_flops(recipe, programs, id);
+                sum += task_trusted_flops(recipe, programs, id);
         }
     }
     return sum;
@@ -52,7 +52,7 @@ double gm_cost_reduce_update_flops(const struct gm_recipe *recipe,
                                    const struct gm_recipe_programs *programs)
 {
     return reductions_flops(recipe, programs) +
-           trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0});
+           task_trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0});
 }
 
 /* Returns the operations of a DiLoCo job, whose replicas and evaluations run in leased segments. */
@@ -68,7 +68,7 @@ static double diloco_job_flops(const struct gm_recipe *recipe,
         leased += (double)gm_program_flops(programs->evaluate) * gm_evaluation_task_count(recipe) *
                   gm_evaluation_count(recipe);
     return runs * leased + gm_cost_reduce_update_flops(recipe, programs) * recipe->step_count +
-           trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
+           task_trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
 }
 
 /* Returns an upper bound on the operations of a job whose buyer feeds it data step by step, by
@@ -76,11 +76,12 @@ static double diloco_job_flops(const struct gm_recipe *recipe,
 static double fed_job_flops_max(const struct gm_recipe *recipe,
                                 const struct gm_recipe_programs *programs)
 {
-    const struct gm_feed_cost cost = gm_feed_cost(recipe, programs);
+    const struct gm_feed_cost cost = gm_feed_cost_compute(recipe, programs);
     const struct gm_feed largest = gm_feed_largest(recipe);
-    return ((double)gm_feed_flops(&cost, &largest, true) + gm_feed_checks_flops(recipe, &cost)) *
+    return ((double)gm_feed_flops(&cost, &largest, true) +
+            gm_feed_verification_flops(recipe, &cost)) *
                recipe->step_count +
-           trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
+           task_trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
 }
 
 double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
@@ -93,13 +94,14 @@ double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_
     const double replays = (double)recipe->replay_ppm / GM_PPM;
     const double replicas = (double)recipe->replicate_ppm / GM_PPM;
     const double task = (double)gm_program_flops(programs->gradient) * (1 + replicas) +
-                        trusted_flops(recipe, programs, gradient) * replays;
+                        task_trusted_flops(recipe, programs, gradient) * replays;
     const double step = task * recipe->shard_count + gm_cost_reduce_update_flops(recipe, programs);
     double sum = step * recipe->step_count;
     if (recipe->given_count < recipe->state_count)
-        sum += trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
-    return sum + trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_EVALUATE, 0, 0, 0}) *
-                     gm_evaluation_task_count(recipe) * gm_evaluation_count(recipe);
+        sum += task_trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
+    return sum +
+           task_trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_EVALUATE, 0, 0, 0}) *
+               gm_evaluation_task_count(recipe) * gm_evaluation_count(recipe);
 }
 
 uint64_t gm_cost_nano(uint64_t flops, uint64_t price, uint64_t *rest)

@@ -102,7 +102,7 @@ static struct gm_slice rows_slice(const struct gm_recipe *recipe, const struct g
         const struct gm_packed_shape *shape = &recipe->classes[feed->shard_class - 1].shape;
         width = GM_PACKED_BLOCK;
         counts[0] = gm_packed_x_words(shape) / width;
-        counts[1] = gm_packed_y_words(shape) / width;
+        counts[1] = gm_packed_y_word_count(shape) / width;
         counts[2] = shape->head / width;
     }
     const uint64_t starts[] = {0, counts[0], counts[0] + counts[1]};
@@ -211,8 +211,8 @@ uint32_t gm_feed_shards_max(const struct gm_recipe *recipe, const struct gm_prog
                                 clamp_to_u64(all / gm_u64_max(1, gm_program_flops(program))));
 }
 
-struct gm_feed_cost gm_feed_cost(const struct gm_recipe *recipe,
-                                 const struct gm_recipe_programs *programs)
+struct gm_feed_cost gm_feed_cost_compute(const struct gm_recipe *recipe,
+                                         const struct gm_recipe_programs *programs)
 {
     const uint64_t rollout = gm_program_flops(programs->evaluate);
     const uint64_t tokens = gm_u64_min(
@@ -286,7 +286,7 @@ uint32_t gm_feed_replay_ppm(uint64_t decode_flops, uint64_t segment_flops)
     return (uint32_t)ceil(fmin(1, REPLAY_MARGIN * even) * GM_PPM);
 }
 
-double gm_feed_checks_flops(const struct gm_recipe *recipe, const struct gm_feed_cost *cost)
+double gm_feed_verification_flops(const struct gm_recipe *recipe, const struct gm_feed_cost *cost)
 {
     const struct gm_feed largest = gm_feed_largest(recipe);
     const uint64_t first = gm_feed_flops(cost, &largest, true),

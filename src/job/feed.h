@@ -58,9 +58,10 @@ uint64_t gm_feed_bytes_max(const struct gm_recipe *recipe);
 uint64_t gm_feed_output_bytes(const struct gm_recipe *step);
 uint64_t gm_feed_answers_bytes(const struct gm_recipe *step);
 /* Returns the offset of a rollout task's output in the step's answers. Rows there have the job's
-   full sequence length, and those of a shorter length class are padded with gm_feed_output_fill. */
+   full sequence length, and those of a shorter length class are padded with
+   gm_feed_output_padding_byte. */
 uint64_t gm_feed_output_at(const struct gm_recipe *step, uint32_t task, uint32_t output);
-static inline uint8_t gm_feed_output_fill(uint32_t output)
+static inline uint8_t gm_feed_output_padding_byte(uint32_t output)
 {
     return output == GM_ROLLOUT_CHOSEN ? 0xff : 0;
 }
@@ -83,8 +84,8 @@ struct gm_feed_cost {
         uint64_t tokens;                  /* This is the number of tokens in one rollout task. */
     } classes[1 + GM_RECIPE_CLASSES_MAX]; /* Entry 0 is for the recipe's own rollout task. */
 };
-struct gm_feed_cost gm_feed_cost(const struct gm_recipe *recipe,
-                                 const struct gm_recipe_programs *programs);
+struct gm_feed_cost gm_feed_cost_compute(const struct gm_recipe *recipe,
+                                         const struct gm_recipe_programs *programs);
 /* Returns a step's operations, saturating. `decodes` is false for a verifying second run, which
    reuses the first run's answers. A feed without lengths is billed as if every answer reached the
    token limit, which is the most that a step can cost. */
@@ -99,6 +100,6 @@ uint64_t gm_feed_least_flops(const struct gm_recipe *recipe, const struct gm_fee
    it. */
 uint32_t gm_feed_replay_ppm(uint64_t decode_flops, uint64_t segment_flops);
 /* Returns the average operations spent on verifying the largest possible step with second runs. */
-double gm_feed_checks_flops(const struct gm_recipe *recipe, const struct gm_feed_cost *cost);
+double gm_feed_verification_flops(const struct gm_recipe *recipe, const struct gm_feed_cost *cost);
 
 #endif

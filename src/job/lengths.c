@@ -47,7 +47,7 @@ static uint32_t class_positions(const struct gm_recipe *recipe, uint32_t number)
     return number > 0 ? recipe->classes[number - 1].shape.length : recipe->tokens_per_sample;
 }
 
-uint32_t gm_lengths_positions(const struct gm_recipe *step, uint32_t task)
+uint32_t gm_lengths_task_seq_length(const struct gm_recipe *step, uint32_t task)
 {
     return class_positions(step, gm_lengths_class(&step->feed, task));
 }
@@ -105,8 +105,8 @@ uint8_t gm_lengths_class_for(const struct gm_recipe *recipe, uint32_t needed)
 
 _Static_assert(GM_PROMPT_COUNT == 0, "a prompt's row begins with its length");
 
-void gm_lengths_count(const struct gm_recipe *step, const uint8_t *prompts, const uint8_t *answers,
-                      uint8_t *out)
+void gm_lengths_compute_from_answers(const struct gm_recipe *step, const uint8_t *prompts,
+                                     const uint8_t *answers, uint8_t *out)
 {
     const struct gm_slice *slice = &step->evaluate[0];
     struct counting c = {.seq = step->tokens_per_sample};

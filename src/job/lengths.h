@@ -41,10 +41,10 @@ uint8_t gm_lengths_class_for(const struct gm_recipe *recipe, uint32_t needed);
 
 /* Returns the sequence length of a rollout task's rows. This function and the next take one step's
    recipe. */
-uint32_t gm_lengths_positions(const struct gm_recipe *step, uint32_t task);
+uint32_t gm_lengths_task_seq_length(const struct gm_recipe *step, uint32_t task);
 /* Measures the step's prompts and answers, whose content is untrusted, and writes the encoded
    lengths to `out`, which must hold gm_lengths_bytes. */
-void gm_lengths_count(const struct gm_recipe *step, const uint8_t *prompts, const uint8_t *answers,
-                      uint8_t *out);
+void gm_lengths_compute_from_answers(const struct gm_recipe *step, const uint8_t *prompts,
+                                     const uint8_t *answers, uint8_t *out);
 
 #endif

@@ -33,11 +33,11 @@ enum gm_status gm_task_memory_estimate_plain(const struct gm_program *program,
 
 /* Returns whether the program has few enough nodes to plan. The limit also applies after the logits
    are split into bands, since each band repeats some nodes. */
-static bool plans_quickly(const struct gm_program *program)
+static bool is_small_enough_to_plan(const struct gm_program *program)
 {
     struct gm_derived *whole = NULL, *banded = NULL;
     if (program->node_count <= NODES_MAX)
-        whole = gm_derived_of(program, GM_TRACE_ROOTS);
+        whole = gm_derived_from_program(program, GM_TRACE_ROOTS);
     const bool quick = whole != NULL && gm_derive_bands(whole, &banded) == GM_OK &&
                        (banded == NULL || banded->program.node_count <= NODES_MAX);
     gm_derived_free(banded);
@@ -141,7 +141,7 @@ enum gm_status gm_task_memory_estimate_least(const struct gm_program *program,
     struct gm_plan *plan;
     /* Federated jobs are not planned, because each site builds its own program. */
     if (profile == GM_PROFILE_PRIVATE || memory->plain_bytes <= OVERHEAD_BYTES ||
-        !plans_quickly(program))
+        !is_small_enough_to_plan(program))
         return GM_OK;
     GM_TRY(gm_plan_least(program, trace, 0, &plan, err));
     const uint64_t gpu_bytes = plan_bytes_with_scratch(plan);

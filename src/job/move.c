@@ -25,7 +25,7 @@ bool gm_move_takes_pending(const struct gm_recipe *recipe)
     return gm_evaluation_task_count(recipe) > 1 && !gm_diloco_is_outer(recipe);
 }
 
-static void pending_put(const struct gm_move *move, struct gm_buf *out)
+static void pending_states_encode(const struct gm_move *move, struct gm_buf *out)
 {
     gm_cbor_put_u64(out, KEY_PENDING);
     gm_cbor_put_array(out, 2 * (size_t)move->pending_count);
@@ -62,7 +62,7 @@ enum gm_status gm_move_encode(const struct gm_move *move, struct gm_buf *out)
         gm_cbor_put_bytes(out, move->best.data, move->best.size_bytes);
     }
     if (version >= 3)
-        pending_put(move, out);
+        pending_states_encode(move, out);
     return out->status;
 }
 
@@ -114,7 +114,7 @@ static enum gm_status best_read(struct gm_cbor_reader *reader, bool optional, st
     return GM_OK;
 }
 
-static enum gm_status pending_read(struct gm_cbor_reader *reader, struct gm_move *out)
+static enum gm_status pending_states_read(struct gm_cbor_reader *reader, struct gm_move *out)
 {
     uint64_t count, later = out->step;
     GM_TRY(gm_cbor_map_key(reader, KEY_PENDING, "pending"));
@@ -161,7 +161,7 @@ enum gm_status gm_move_decode(struct gm_bytes bytes, struct gm_move *out, struct
     if (version.data[0] >= '2')
         GM_TRY(best_read(&reader, version.data[0] >= '3', out));
     if (version.data[0] >= '3')
-        GM_TRY(pending_read(&reader, out));
+        GM_TRY(pending_states_read(&reader, out));
     GM_TRY(gm_cbor_end(&reader));
     return gm_cbor_read_done(&reader);
 }

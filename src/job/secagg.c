@@ -10,10 +10,10 @@ struct gm_tensor_desc gm_secagg_shares_desc(uint32_t sites)
     return gm_tensor_desc_make(GM_DTYPE_F32, 2, dims);
 }
 
-static struct gm_tensor_desc secagg_help_desc(uint32_t sites, enum gm_secagg_version version)
+static struct gm_tensor_desc unmask_shares_desc(uint32_t sites, enum gm_secagg_version version)
 {
-    const uint64_t dims[2] = {gm_secagg_help_rows(sites, version),
-                              gm_secagg_help_bytes(sites) / sizeof(float)};
+    const uint64_t dims[2] = {gm_secagg_unmask_row_count(sites, version),
+                              gm_secagg_unmask_row_bytes(sites) / sizeof(float)};
     return gm_tensor_desc_make(GM_DTYPE_F32, 2, dims);
 }
 
@@ -30,8 +30,8 @@ static gm_value zeros_node_add(struct gm_builder *builder, const struct gm_tenso
 
 /* ---- inputs ---- */
 
-static void tensor_input(struct gm_builder *builder, uint32_t site, const char *what,
-                         const struct gm_tensor_desc *desc)
+static void site_input_add(struct gm_builder *builder, uint32_t site, const char *what,
+                           const struct gm_tensor_desc *desc)
 {
     char name[GM_PROGRAM_NAME_MAX + 1];
     (void)snprintf(name, sizeof name, "%u.%.100s", site, what);
@@ -53,15 +53,15 @@ static void inputs_make(struct gm_builder *builder, const struct gm_program *gra
     const uint32_t sites = sum->count;
     const enum gm_secagg_part part = sum->part;
     const struct gm_tensor_desc shares = gm_secagg_shares_desc(sites);
-    const struct gm_tensor_desc help = secagg_help_desc(sites, sum->version);
+    const struct gm_tensor_desc help = unmask_shares_desc(sites, sum->version);
     for (uint32_t i = 0; i < sites && part != GM_SECAGG_MASK; i++) {
-        tensor_input(builder, i, "shares", &shares);
+        site_input_add(builder, i, "shares", &shares);
         for (uint32_t j = GM_OUTPUT_COUNT; j < gradient->output_count && part == GM_SECAGG_TAKE;
              j++)
-            tensor_input(builder, i, gradient->outputs[j].name, output_desc(gradient, j));
+            site_input_add(builder, i, gradient->outputs[j].name, output_desc(gradient, j));
     }
     for (uint32_t i = 0; i < sites && part == GM_SECAGG_TAKE; i++)
-        tensor_input(builder, i, "help", &help);
+        site_input_add(builder, i, "help", &help);
     if (part != GM_SECAGG_TAKE)
         gradient_inputs_copy(builder, gradient);
 }
@@ -76,7 +76,7 @@ static void outputs_make(struct gm_builder *builder, const struct gm_program *gr
     const uint64_t one[2] = {1, 1};
     const struct gm_tensor_desc single = gm_tensor_desc_make(GM_DTYPE_F32, 2, one);
     const struct gm_tensor_desc shares = gm_secagg_shares_desc(sites);
-    const struct gm_tensor_desc help = secagg_help_desc(sites, sum->version);
+    const struct gm_tensor_desc help = unmask_shares_desc(sites, sum->version);
     if (part == GM_SECAGG_HELP) {
         gm_builder_output(builder, "help", zeros_node_add(builder, &help));
         return;

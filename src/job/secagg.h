@@ -25,20 +25,20 @@ static inline uint32_t gm_secagg_threshold(uint32_t sites)
 /* Returns the shape of the "shares" tensor, which has one row of raw bytes for each site. */
 struct gm_tensor_desc gm_secagg_shares_desc(uint32_t sites);
 /* Version 2 has two more rows, for the consistency check (federated/privacy/secagg_view.h). */
-static inline uint32_t gm_secagg_help_rows(uint32_t sites, enum gm_secagg_version version)
+static inline uint32_t gm_secagg_unmask_row_count(uint32_t sites, enum gm_secagg_version version)
 {
     return version == GM_SECAGG_V1 ? sites : sites + 2;
 }
 /* The functions below give row sizes. A "help" row has one secret share for each site. A "shares"
    row has as many, encrypted and authenticated for one site, followed by the hash of a secret. */
 enum { GM_SECAGG_SECRET_BYTES = 32, GM_SECAGG_SEAL_BYTES = 16 };
-static inline size_t gm_secagg_help_bytes(uint32_t sites)
+static inline size_t gm_secagg_unmask_row_bytes(uint32_t sites)
 {
     return (size_t)sites * GM_SECAGG_SECRET_BYTES;
 }
 static inline size_t gm_secagg_sealed_bytes(uint32_t sites)
 {
-    return gm_secagg_help_bytes(sites) + GM_SECAGG_SEAL_BYTES;
+    return gm_secagg_unmask_row_bytes(sites) + GM_SECAGG_SEAL_BYTES;
 }
 static inline size_t gm_secagg_shares_bytes(uint32_t sites)
 {

@@ -135,8 +135,9 @@ static bool reading_stops_work(bool limit, enum gm_limits_answer answer, const c
 
 /* Returns whether a pause or a machine-wide limit stops the work. None of these needs the device's
    sensors. */
-static bool machine_stops(const struct gm_limits_state *state,
-                          const struct gm_limits_readings *readings, struct gm_limits_order *out)
+static bool machine_limit_stops_work(const struct gm_limits_state *state,
+                                     const struct gm_limits_readings *readings,
+                                     struct gm_limits_order *out)
 {
     char *why = out->why;
     if (state->paused) {
@@ -149,8 +150,8 @@ static bool machine_stops(const struct gm_limits_state *state,
                               "cannot tell whether this machine runs on battery", why);
 }
 
-static bool device_stops(const struct gm_limits *limits, const struct gm_limits_readings *readings,
-                         char *why)
+static bool device_limit_stops_work(const struct gm_limits *limits,
+                                    const struct gm_limits_readings *readings, char *why)
 {
     return reading_stops_work(limits->temperature_mc != 0 && !readings->has_temperature,
                               GM_LIMITS_UNKNOWN, "",
@@ -184,7 +185,8 @@ bool gm_limits_stops_without_sensors(const struct gm_limits_state *state,
 {
     struct gm_limits_state next = *state;
     event_apply(&next, event, readings->now_ms);
-    return machine_stops(&next, readings, &(struct gm_limits_order){.word = GM_LIMITS_WORK});
+    return machine_limit_stops_work(&next, readings,
+                                    &(struct gm_limits_order){.word = GM_LIMITS_WORK});
 }
 
 /* ---- heat and power, which are limited by taking breaks ---- */
@@ -321,8 +323,9 @@ static void exit_decide(struct gm_limits_state *state, const struct gm_limits_re
 
 /* Returns whether to keep the machine awake. That includes a minute after a lease, since the next
    one usually follows within moments and a desktop would sleep in the gap. */
-static bool keeps_awake(struct gm_limits_state *state, const struct gm_limits_readings *readings,
-                        enum gm_limits_word word)
+static bool should_keep_machine_awake(struct gm_limits_state *state,
+                                      const struct gm_limits_readings *readings,
+                                      enum gm_limits_word word)
 {
     if (readings->leased_ms != 0)
         state->last_lease_ms = readings->now_ms;
@@ -332,14 +335,14 @@ static bool keeps_awake(struct gm_limits_state *state, const struct gm_limits_re
            readings->battery != GM_LIMITS_YES && !readings->sleeps;
 }
 
-void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event *event,
-                    const struct gm_limits_readings *readings, struct gm_limits_order *out)
+void gm_limits_evaluate(struct gm_limits_state *state, const struct gm_limits_event *event,
+                        const struct gm_limits_readings *readings, struct gm_limits_order *out)
 {
     *out = (struct gm_limits_order){.word = GM_LIMITS_WORK};
     event_apply(state, event, readings->now_ms);
     const bool yields = rival_program_stops(state, readings, out->why);
-    const bool stopped = yields || machine_stops(state, readings, out) ||
-                         device_stops(&state->limits, readings, out->why);
+    const bool stopped = yields || machine_limit_stops_work(state, readings, out) ||
+                         device_limit_stops_work(&state->limits, readings, out->why);
     const bool hot = too_hot(state, readings, out->why);
     const bool breaks = power_exceeds_limit(state, readings, out->why) || hot;
     break_share_update(state, readings->now_ms, !stopped && (breaks || readings->leased_ms != 0),
@@ -387,5 +390,5 @@ void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event 
     }
     out->failed = out->why[0] == '\0' && readings->failure[0] != '\0';
     reason_set_once(out->why, "%s", readings->failure);
-    out->awake = keeps_awake(state, readings, out->word);
+    out->awake = should_keep_machine_awake(state, readings, out->word);
 }

@@ -136,7 +136,7 @@ struct gm_limits_state {
     bool hot;
     /* These are the moving average of the power draw, and the time of its last update. */
     uint64_t power_mw, power_at_ms;
-    uint64_t looked_ms; /* gm_limits_step last ran at this time. */
+    uint64_t looked_ms; /* gm_limits_evaluate last ran at this time. */
     /* This is the moving average of the share of time spent in breaks for heat and power. */
     int64_t rests_ppm;
     /* This is `rests_ppm` as reported, which changes only by 10 percentage points or more. */
@@ -144,11 +144,11 @@ struct gm_limits_state {
 };
 
 /* Applies the event and the readings to the state, and writes the order that now holds. */
-void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event *event,
-                    const struct gm_limits_readings *readings, struct gm_limits_order *out);
+void gm_limits_evaluate(struct gm_limits_state *state, const struct gm_limits_event *event,
+                        const struct gm_limits_readings *readings, struct gm_limits_order *out);
 
-/* Returns whether gm_limits_step would stop the device whatever its sensors say. The sensors need
-   not be read then, which lets a laptop's GPU sleep. */
+/* Returns whether gm_limits_evaluate would stop the device whatever its sensors say. The sensors
+   need not be read then, which lets a laptop's GPU sleep. */
 bool gm_limits_stops_without_sensors(const struct gm_limits_state *state,
                                      const struct gm_limits_event *event,
                                      const struct gm_limits_readings *readings);

@@ -10,7 +10,7 @@ enum { WORD_SIZE = GM_POLICY_COMMAND_SIZE };
 
 /* Takes the next word of the current line, which ends at "\n", "#" or the end of the text. Returns
    false if there is none. */
-static bool word_take(struct gm_bytes *text, char word[WORD_SIZE], bool *fits)
+static bool next_word_read(struct gm_bytes *text, char word[WORD_SIZE], bool *fits)
 {
     static const char ends[] = {' ', '\t', '\r', '\n', '#'};
     size_t length = 0;
@@ -162,7 +162,7 @@ static enum gm_status line_read(struct gm_bytes *text, gm_policy_key_load *key_l
 {
     char word[WORD_SIZE];
     bool fits;
-    while (word_take(text, word, &fits))
+    while (next_word_read(text, word, &fits))
         GM_TRY(fits ? condition_read(word, key_load, line, err)
                     : gm_error_set(err, GM_INVALID, "a word has over %d bytes", WORD_SIZE - 1));
     if (line->word == GM_POLICY_ASK && line->command[0] == '\0')
@@ -179,7 +179,7 @@ enum gm_status gm_policy_parse(const char *what, struct gm_bytes text, gm_policy
     if (text.size_bytes >= 3 && memcmp(text.data, "\xEF\xBB\xBF", 3) == 0) /* a byte order mark */
         text = (struct gm_bytes){text.data + 3, text.size_bytes - 3};
     for (uint32_t number = 1; text.size_bytes > 0; number++, line_rest_skip(&text)) {
-        if (!word_take(&text, word, &fits))
+        if (!next_word_read(&text, word, &fits))
             continue;
         struct gm_policy_line line = {
             .number = number, .price_max = UINT64_MAX, .minutes_max = UINT64_MAX};

@@ -159,14 +159,14 @@ uint64_t gm_traffic_left_bytes(const struct gm_traffic_caps *caps,
                : 0;
 }
 
-bool gm_traffic_has_declined(const struct gm_traffic_demand *demand)
+bool gm_traffic_has_recent_decline(const struct gm_traffic_demand *demand)
 {
     return demand->declined_count > 0 && demand->declined_ms < DECLINED_REST_MS;
 }
 
 bool gm_traffic_keeps_declining(const struct gm_traffic_demand *demand)
 {
-    return demand->declined_count >= DECLINES_MAX && gm_traffic_has_declined(demand);
+    return demand->declined_count >= DECLINES_MAX && gm_traffic_has_recent_decline(demand);
 }
 
 uint32_t gm_traffic_next_declined_count(const struct gm_traffic_demand *demand)

@@ -60,7 +60,7 @@ struct gm_traffic_demand {
     uint64_t declined_bytes, declined_ms;
 };
 /* Returns whether a lease was declined within the last hour because it did not fit the cap. */
-bool gm_traffic_has_declined(const struct gm_traffic_demand *demand);
+bool gm_traffic_has_recent_decline(const struct gm_traffic_demand *demand);
 /* Returns whether at least three leases in a row were declined for the cap, the last within the
    hour. */
 bool gm_traffic_keeps_declining(const struct gm_traffic_demand *demand);

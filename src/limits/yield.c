@@ -25,8 +25,8 @@ static const struct {
 
 /* Returns the program of this kind that is furthest above its limits, or NULL if none is. Once the
    GPU is yielded the limits are lower, so that use near a limit does not make the decision flap. */
-static const struct gm_yield_use *heaviest_find(const struct gm_yield_look *look,
-                                                enum gm_yield_kind kind, bool given_back)
+static const struct gm_yield_use *heaviest_gpu_user_find(const struct gm_yield_look *look,
+                                                         enum gm_yield_kind kind, bool given_back)
 {
     const struct gm_yield_use *heaviest = NULL;
     uint64_t least_percent = given_back ? 85 : 100;
@@ -43,7 +43,8 @@ static const struct gm_yield_use *heaviest_find(const struct gm_yield_look *look
     return heaviest;
 }
 
-enum gm_limits_answer gm_yield_step(struct gm_yield_state *state, const struct gm_yield_look *look)
+enum gm_limits_answer gm_yield_decision_update(struct gm_yield_state *state,
+                                               const struct gm_yield_look *look)
 {
     const bool first = state->looked_ms == 0 || look->now_ms - state->looked_ms > GAP_MS;
     const uint64_t passed_ms = gm_u64_min(look->now_ms - state->looked_ms, LOOK_MAX_MS);
@@ -53,7 +54,8 @@ enum gm_limits_answer gm_yield_step(struct gm_yield_state *state, const struct g
     /* Named programs are checked last, so that their names are reported in preference to the
        desktop's. */
     for (int kind = GM_YIELD_KINDS - 1; kind >= 0; kind--) {
-        const struct gm_yield_use *use = heaviest_find(look, (enum gm_yield_kind)kind, given_back);
+        const struct gm_yield_use *use =
+            heaviest_gpu_user_find(look, (enum gm_yield_kind)kind, given_back);
         const uint64_t lasts_ms = LIMITS[kind].lasts_ms;
         uint64_t pressure_ms = first ? 0 : state->pressure_ms[kind];
         /* The pressure shrinks more slowly than it grows, since a game's load has dips. */

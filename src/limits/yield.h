@@ -48,6 +48,7 @@ struct gm_yield_state {
 
 /* Processes a sample of GPU use, about once a second, and answers whether another program needs the
    GPU. With YES, `state->name` is that program's name, or is empty. */
-enum gm_limits_answer gm_yield_step(struct gm_yield_state *state, const struct gm_yield_look *look);
+enum gm_limits_answer gm_yield_decision_update(struct gm_yield_state *state,
+                                               const struct gm_yield_look *look);
 
 #endif

@@ -75,7 +75,7 @@ static void second_key_describe(const struct gm_assurance *known, char *out)
             "One host may hold both keys, and could then forge any step.\n");
 }
 
-static double percent(uint64_t ppm)
+static double ppm_to_percent(uint64_t ppm)
 {
     return (double)ppm / 1e4;
 }
@@ -88,20 +88,20 @@ void gm_unreached_text_append(const struct gm_unreached *unreached,
     const bool seen = unreached->ppm >= GM_UNREACHED_RESOLUTION_PPM;
     gm_text_append(out, GM_ASSURANCE_CHARS, "%s %.1f %% of the work is beyond the reach of audits",
                    seen ? "About" : "Less than",
-                   percent(seen ? unreached->ppm : GM_UNREACHED_RESOLUTION_PPM));
+                   ppm_to_percent(seen ? unreached->ppm : GM_UNREACHED_RESOLUTION_PPM));
     if (unreached->older_ppm >= unreached->ppm + GM_UNREACHED_RESOLUTION_PPM)
         gm_text_append(out, GM_ASSURANCE_CHARS, ", or %.1f %% on older workers",
-                       percent(unreached->older_ppm));
+                       ppm_to_percent(unreached->older_ppm));
     gm_text_append(out, GM_ASSURANCE_CHARS, ".\n");
     if (unreached->replay_ppm > 0)
         gm_text_append(out, GM_ASSURANCE_CHARS,
                        "To make up for that, %.1f %% of the results are drawn for a replay.\n"
                        "If the job has a price, their pay waits for it.\n",
-                       percent(unreached->replay_ppm));
+                       ppm_to_percent(unreached->replay_ppm));
 }
 
 /* The least verified steps are reported first. */
-void gm_assurance_append(const struct gm_assurance *known, char out[static GM_ASSURANCE_CHARS])
+void gm_assurance_text_append(const struct gm_assurance *known, char out[static GM_ASSURANCE_CHARS])
 {
     if (known->stored == 0)
         gm_text_append(out, GM_ASSURANCE_CHARS, "No %s is stored yet.\n",

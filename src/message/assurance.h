@@ -33,7 +33,8 @@ struct gm_assurance {
 };
 
 /* Appends sentences that describe how well the weights were verified, one on each line. */
-void gm_assurance_append(const struct gm_assurance *known, char out[static GM_ASSURANCE_CHARS]);
+void gm_assurance_text_append(const struct gm_assurance *known,
+                              char out[static GM_ASSURANCE_CHARS]);
 /* Appends sentences on the share of the work that audits cannot check, if that share is known. */
 void gm_unreached_text_append(const struct gm_unreached *unreached,
                               char out[static GM_ASSURANCE_CHARS]);

@@ -53,13 +53,13 @@ bool gm_adapter_is_embeddings_or_head(const struct gm_model *base, const struct 
     return gm_adapter_is_table(base, param) || strcmp(param->name, gm_model_head_name) == 0;
 }
 
-bool gm_adapter_is_in_out(const struct gm_model *base, const struct gm_param *param)
+bool gm_adapter_is_weight_transposed(const struct gm_model *base, const struct gm_param *param)
 {
     return gm_adapter_is_embeddings_or_head(base, param) ? gm_adapter_is_table(base, param)
                                                          : base->family->in_out;
 }
 
-void gm_adapter_tie(struct gm_adapter *adapter, const struct gm_model *base)
+void gm_adapter_head_tie_to_embeddings(struct gm_adapter *adapter, const struct gm_model *base)
 {
     if (!base->tied)
         return;
@@ -127,7 +127,7 @@ const char *gm_adapter_name(char name[GM_PARAM_NAME_MAX + 1], const struct gm_mo
 static enum gm_status lora_pair_add(struct gm_model *model, const struct gm_adapter *adapter,
                                     const struct gm_param *param, struct gm_error *err)
 {
-    const bool in_out = gm_adapter_is_in_out(model, param);
+    const bool in_out = gm_adapter_is_weight_transposed(model, param);
     const uint64_t in = param->desc.dims[in_out ? 0 : 1], out = param->desc.dims[in_out ? 1 : 0];
     const struct gm_param_init uniform = {GM_INIT_UNIFORM, 1.0 / sqrt((double)in), true};
     const struct gm_param_init normal = {GM_INIT_NORMAL, 1, true}, zero = {GM_INIT_ZERO, 0, true};

@@ -38,10 +38,10 @@ bool gm_adapter_is_table(const struct gm_model *base, const struct gm_param *par
 bool gm_adapter_is_embeddings_or_head(const struct gm_model *base, const struct gm_param *param);
 /* Returns whether this weight is stored as (in, out), so that A matches its rows and B its
    columns. */
-bool gm_adapter_is_in_out(const struct gm_model *base, const struct gm_param *param);
+bool gm_adapter_is_weight_transposed(const struct gm_model *base, const struct gm_param *param);
 /* If the base model ties its embeddings to its output head, applies what was selected for either to
    both, and ties them in the adapter. Does nothing if neither was selected. */
-void gm_adapter_tie(struct gm_adapter *adapter, const struct gm_model *base);
+void gm_adapter_head_tie_to_embeddings(struct gm_adapter *adapter, const struct gm_model *base);
 
 /* Writes the name of the `index`th kind of linear layer in the base model's family, such as
    "q_proj". Returns false past the last. */

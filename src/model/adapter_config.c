@@ -53,7 +53,7 @@ static bool field_is_known(const char *name)
     return false;
 }
 
-static bool is_off(const json_t *value)
+static bool is_option_disabled(const json_t *value)
 {
     const char *text = json_string_value(value);
     return json_is_null(value) || json_is_false(value) ||
@@ -94,7 +94,7 @@ static enum gm_status config_check(const struct gm_json *doc, struct gm_error *e
     json_t *value;
     json_object_foreach(doc->root, name, value)
     {
-        if (!field_is_known(name) && !is_off(value))
+        if (!field_is_known(name) && !is_option_disabled(value))
             return gm_json_fail(doc, name, GM_UNSUPPORTED, err, "is not supported");
     }
     return GM_OK;
@@ -142,7 +142,7 @@ static enum gm_status tie_read(const json_t *config, const struct gm_safetensors
     if (adapter->saved[head] || adapter->beside[head])
         GM_TRY(gm_adapter_head_compare(file, base, adapter->saved[head], &tied, err));
     if (tied)
-        gm_adapter_tie(adapter, base);
+        gm_adapter_head_tie_to_embeddings(adapter, base);
     return GM_OK;
 }
 
@@ -213,7 +213,8 @@ enum gm_status gm_adapter_read(const char *folder, const struct gm_model *base,
 
 /* Appends the name of each chosen layer once. With `ends`, it appends only the embeddings and the
    head, by the short names that PEFT's tools look for. Returns false if out of memory. */
-static bool layers_append(json_t *names, const struct gm_model *base, const bool *chosen, bool ends)
+static bool chosen_layer_names_append(json_t *names, const struct gm_model *base,
+                                      const bool *chosen, bool ends)
 {
     char name[GM_PARAM_NAME_MAX + 1], last[GM_PARAM_NAME_MAX + 1] = "";
     const struct gm_param *param;
@@ -264,7 +265,7 @@ static json_t *target_modules_make(const struct gm_adapter *adapter, const struc
     }
     if (!whole)
         (void)json_array_clear(names);
-    if (done && layers_append(names, base, adapter->beside, whole))
+    if (done && chosen_layer_names_append(names, base, adapter->beside, whole))
         return names;
     json_decref(names);
     return NULL;
@@ -280,7 +281,7 @@ static bool optional_fields_add(json_t *root, const struct gm_adapter *adapter,
                                                             : "(.*\\.)?(visual|vision_tower)\\..*";
     json_t *saved = json_array();
     const bool done =
-        layers_append(saved, base, adapter->saved, false) &&
+        chosen_layer_names_append(saved, base, adapter->saved, false) &&
         (json_array_size(saved) == 0 || json_object_set(root, "modules_to_save", saved) == 0) &&
         (!gm_wrapper_is_multimodal(base) ||
          json_object_set_new(root, "exclude_modules", json_string(tower)) == 0) &&

@@ -205,8 +205,9 @@ static enum gm_status tensor_copy(const struct gm_safetensors *file,
     return GM_OK;
 }
 
-static struct gm_safetensors_item item_of(const char *name,
-                                          const struct gm_safetensors_entry *entry, bool transposed)
+static struct gm_safetensors_item f32_item_from_entry(const char *name,
+                                                      const struct gm_safetensors_entry *entry,
+                                                      bool transposed)
 {
     const uint64_t turned[2] = {entry->dims[1], entry->dims[0]};
     return (struct gm_safetensors_item){
@@ -223,12 +224,13 @@ static enum gm_status head_write(const struct gm_safetensors *file,
     for (int i = 0; i < REPEATS; i++) {
         origins[i] = repeated_tensor_find(file, &repeats[i]);
         if (origins[i] != NULL)
-            items[count++] = item_of(repeats[i].name, origins[i], repeats[i].transposed);
+            items[count++] =
+                f32_item_from_entry(repeats[i].name, origins[i], repeats[i].transposed);
     }
     if (count == 0)
         return GM_OK;
     for (uint32_t i = 0; i < file->count; i++)
-        items[count++] = item_of(file->entries[i].name, &file->entries[i], false);
+        items[count++] = f32_item_from_entry(file->entries[i].name, &file->entries[i], false);
     GM_TRY(gm_safetensors_writer_new(file->path, count, items, &writer, err));
     enum gm_status status = GM_OK;
     for (int i = 0; i < REPEATS && status == GM_OK; i++) {

@@ -52,7 +52,7 @@ enum gm_status gm_bnb_config_read(const struct gm_json *config, bool *quantized,
 }
 
 /* Returns whether `module` matches one or more whole parts of the dotted name. */
-static bool name_has(const char *name, const char *module)
+static bool name_contains_module(const char *name, const char *module)
 {
     const size_t size = strlen(module);
     for (const char *at = name; at != NULL; at = strchr(at, '.')) {
@@ -69,7 +69,7 @@ bool gm_bnb_config_skips(const json_t *config, const char *layer)
         json_object_get(json_object_get(config, "quantization_config"), "llm_int8_skip_modules");
     for (size_t i = 0; i < json_array_size(modules); i++) {
         const char *module = json_string_value(json_array_get(modules, i));
-        if (module != NULL && name_has(layer, module))
+        if (module != NULL && name_contains_module(layer, module))
             return true;
     }
     return false;
@@ -260,7 +260,7 @@ static enum gm_status part_read(const struct gm_safetensors *file,
                                 "%s: tensor \"%s\" has a scale that is NaN or infinite", file->path,
                                 tensor->codes->name);
     }
-    gm_quant_nf4_put(codes, scales, count, blocks);
+    gm_quant_nf4_blocks_pack(codes, scales, count, blocks);
     return GM_OK;
 }
 

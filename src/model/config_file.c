@@ -37,7 +37,7 @@ static bool is_overridable(const char *field)
 
 /* Appends to the error how a job can override `field`, which is a path such as
    "rope_scaling.factor". */
-static void advice_append(const char *field, struct gm_error *err)
+static void override_advice_append(const char *field, struct gm_error *err)
 {
     char patch[GM_JSON_PATH_CHARS] = "", why[GM_ERROR_TEXT_SIZE];
     int depth = 0;
@@ -85,7 +85,7 @@ static enum gm_status config_load(const char *path, const struct gm_model_config
     gm_model_free(*out);
     *out = NULL;
     if (err != NULL && options->of_base && is_overridable(refused))
-        advice_append(refused, err);
+        override_advice_append(refused, err);
     return status;
 }
 

@@ -36,10 +36,10 @@ const char *gm_pretrained_base_named(const char *adapter, const json_t *config)
 {
     char real[GM_PATH_MAX];
     const char *name = json_string_value(json_object_get(config, "base_model_name_or_path"));
-    if (name == NULL || !gm_path_is_on_server(name))
+    if (name == NULL || !gm_path_is_network_share(name))
         return name;
     const bool shares_root = gm_path_resolve(adapter, real, NULL) == GM_OK &&
-                             gm_path_is_on_server(real) &&
+                             gm_path_is_network_share(real) &&
                              strncmp(real, name, gm_path_root_length(real)) == 0;
     return shares_root ? name : NULL;
 }
@@ -172,7 +172,8 @@ static enum gm_status missing_path_open(struct gm_pretrained *out, const char *p
 }
 
 /* `name` is not a file or folder, so it may be ORG/NAME[@REV]. */
-static enum gm_status pulled_open(struct gm_pretrained *out, const char *name, struct gm_error *err)
+static enum gm_status hub_cached_model_open(struct gm_pretrained *out, const char *name,
+                                            struct gm_error *err)
 {
     char *folder;
     enum gm_status status = gm_hub_find(name, &folder, err);
@@ -202,7 +203,7 @@ enum gm_status gm_pretrained_open(const char *path, const char *base, struct gm_
                             "%s: the run has not ended; name one of its folders checkpoint-N or "
                             "best, or finish it with train --resume",
                             path);
-    enum gm_status status = !exists      ? pulled_open(out, path, err)
+    enum gm_status status = !exists      ? hub_cached_model_open(out, path, err)
                             : is_adapter ? adapter_open(out, path, base, err)
                                          : full_model_open(out, path, is_folder, err);
     if (status != GM_OK)
@@ -210,8 +211,8 @@ enum gm_status gm_pretrained_open(const char *path, const char *base, struct gm_
     return status;
 }
 
-static enum gm_status tower_check(const struct gm_model *model, const struct gm_weights *base,
-                                  struct gm_error *err)
+static enum gm_status vision_tower_check(const struct gm_model *model,
+                                         const struct gm_weights *base, struct gm_error *err)
 {
     bool found = false;
     for (uint32_t i = 0; i < base->file->count; i++)
@@ -230,8 +231,8 @@ static enum gm_status tower_check(const struct gm_model *model, const struct gm_
     return GM_OK;
 }
 
-enum gm_status gm_pretrained_tower_open(const struct gm_model *model, const char *base,
-                                        struct gm_pretrained *out, struct gm_error *err)
+enum gm_status gm_pretrained_vision_tower_open(const struct gm_model *model, const char *base,
+                                               struct gm_pretrained *out, struct gm_error *err)
 {
     char *folder = NULL;
     bool pulled;
@@ -245,7 +246,7 @@ enum gm_status gm_pretrained_tower_open(const struct gm_model *model, const char
     enum gm_status status = full_model_open(out, folder, true, err);
     gm_mem_free(folder);
     if (status == GM_OK)
-        status = tower_check(model, out->weights, err);
+        status = vision_tower_check(model, out->weights, err);
     if (status != GM_OK)
         gm_pretrained_close(out);
     return status;
@@ -311,8 +312,9 @@ enum gm_status gm_pretrained_read(const struct gm_pretrained *pretrained, uint32
     if (status == GM_OK)
         status = gm_weights_read(pretrained->adapter, at + 1, b, err);
     if (status == GM_OK)
-        status = lora_product_add(out, &param->desc, gm_adapter_is_in_out(model, param), a, b,
-                                  adapted->params[at].desc.dims[0], adapted->adapter_scale, err);
+        status =
+            lora_product_add(out, &param->desc, gm_adapter_is_weight_transposed(model, param), a, b,
+                             adapted->params[at].desc.dims[0], adapted->adapter_scale, err);
     gm_mem_free(a);
     gm_mem_free(b);
     return status;

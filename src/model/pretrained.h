@@ -39,9 +39,9 @@ void gm_pretrained_close(struct gm_pretrained *pretrained);
 
 /* Opens `base`, a folder or the name of a pulled model, for its vision tower (model/wrapper.h). Its
    text model must have the parameters of `model`. After a failure there is nothing to close. */
-enum gm_status gm_pretrained_tower_open(const struct gm_model *model, const char *base,
-                                        struct gm_pretrained *out,
-                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_pretrained_vision_tower_open(const struct gm_model *model, const char *base,
+                                               struct gm_pretrained *out,
+                                               struct gm_error *err) GM_MUST_USE;
 
 /* Reads the whole parameter gm_adapter_target(model, index) as gm_weights_read does, with any
    adapter merged in. */

@@ -72,8 +72,8 @@ const struct gm_safetensors_entry *gm_stack_member(const struct gm_safetensors *
     return gm_safetensors_find(file, out);
 }
 
-struct gm_stack gm_stack_of(const struct gm_safetensors *file,
-                            const struct gm_safetensors_entry *entry)
+struct gm_stack gm_stack_experts_count(const struct gm_safetensors *file,
+                                       const struct gm_safetensors_entry *entry)
 {
     char name[GM_SAFETENSORS_NAME_MAX + 1];
     const char *first = strstr(entry->name, FIRST);

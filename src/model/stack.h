@@ -16,8 +16,8 @@ struct gm_stack {
 bool gm_stack_alias(char out[static GM_SAFETENSORS_NAME_MAX + 1], const char *name);
 
 /* Describes the stack of experts that this tensor holds whole, or of which it is the first part. */
-struct gm_stack gm_stack_of(const struct gm_safetensors *file,
-                            const struct gm_safetensors_entry *entry);
+struct gm_stack gm_stack_experts_count(const struct gm_safetensors *file,
+                                       const struct gm_safetensors_entry *entry);
 
 /* Returns the `index`th tensor of the stack that begins with `first`, or NULL if the file lacks it.
    `out` gets its name. */

@@ -24,7 +24,7 @@ enum gm_status gm_weight_open(const struct gm_safetensors *file,
 {
     GM_TRY(tensor_open(file, entry, out, err));
     if (gm_weight_desc(out).rank >= 2)
-        out->stack = gm_stack_of(file, entry);
+        out->stack = gm_stack_experts_count(file, entry);
     return GM_OK;
 }
 
@@ -151,9 +151,9 @@ static enum gm_status quantized_read(const struct gm_weight *weight, enum gm_dty
     return GM_OK;
 }
 
-static enum gm_status members_read(const struct gm_weight *stack, enum gm_dtype dtype,
-                                   uint64_t first, uint64_t count, uint8_t *out,
-                                   struct gm_error *err)
+static enum gm_status stacked_tensors_read(const struct gm_weight *stack, enum gm_dtype dtype,
+                                           uint64_t first, uint64_t count, uint8_t *out,
+                                           struct gm_error *err)
 {
     const struct gm_tensor_desc desc = gm_weight_desc(stack);
     const uint64_t each = gm_tensor_count(&desc) / stack->stack.members;
@@ -172,7 +172,7 @@ enum gm_status gm_weight_read(const struct gm_weight *weight, enum gm_dtype dtyp
                               uint64_t count, void *out, struct gm_error *err)
 {
     if (weight->stack.members > 0)
-        return members_read(weight, dtype, first, count, out, err);
+        return stacked_tensors_read(weight, dtype, first, count, out, err);
     if (!gm_dtype_is_quant(weight->quant))
         return gm_dtype_is_half(dtype)
                    ? gm_safetensors_read_bytes(weight->file, weight->entry, 2 * first, 2 * count,

@@ -9,7 +9,7 @@
 /* Returns the path of libgradmill, or NULL if this code is linked into the program itself. */
 static const char *library_path(void)
 {
-    const char *module = gm_process_module();
+    const char *module = gm_process_module_path();
     if (module == NULL)
         return NULL;
     const char *name = gm_path_name(module);

@@ -62,21 +62,21 @@ static enum gm_status submitted_job_check(const struct visit *visit, struct gm_e
 
 /* Passes the status and the result of a request to the pool's broker on to the outer call. There
    may be a result even after a failure. */
-static enum gm_status outcome_pass(struct visit *visit, gradmill_status status,
-                                   struct gm_error *err)
+static enum gm_status broker_result_forward(struct visit *visit, gradmill_status status,
+                                            struct gm_error *err)
 {
     json_t *result = gradmill_context_result(visit->pool.context)->object;
     if (result != NULL)
         GM_TRY(gm_call_result(visit->pool.call, json_incref(result), err));
-    return gm_private_pool_status(&visit->pool, status, err);
+    return gm_private_pool_status_convert(&visit->pool, status, err);
 }
 
 /* Replaces a stopped job's status text. The broker would explain which workers it waits for, but it
    really waits for its train command. */
 static void stopped_job_text_set(json_t *job)
 {
-    if (strcmp(gm_sweep_job_text(job, "state"), "running") == 0 &&
-        gm_sweep_job_text(job, "waiting")[0] == '\0' &&
+    if (strcmp(gm_sweep_job_field_text(job, "state"), "running") == 0 &&
+        gm_sweep_job_field_text(job, "waiting")[0] == '\0' &&
         json_integer_value(json_object_get(job, "doubtful_steps")) == 0 &&
         json_integer_value(json_object_get(job, "disputed_steps")) == 0)
         (void)json_object_set_new(job, "text", json_string("waits for its train command"));
@@ -103,14 +103,14 @@ static enum gm_status status_get(struct visit *visit, struct gm_error *err)
         for (size_t i = 0; i < json_array_size(jobs); i++)
             stopped_job_text_set(json_array_get(jobs, i));
     }
-    return outcome_pass(visit, status, err);
+    return broker_result_forward(visit, status, err);
 }
 
 static enum gm_status job_verify(struct visit *visit, struct gm_error *err)
 {
     struct gm_private_pool *pool = &visit->pool;
     GM_TRY(submitted_job_check(visit, err));
-    return outcome_pass(
+    return broker_result_forward(
         visit, gm_job_verify_call(pool->context, pool->broker, visit->folder, visit->options), err);
 }
 
@@ -137,7 +137,7 @@ static enum gm_status job_fetch(struct visit *visit, struct gm_error *err)
     if (!gm_args_has(args, "--out") && args->repeat_count == (half ? 1 : 0))
         return weights_write(visit, half, false, err);
     GM_TRY(submitted_job_check(visit, err));
-    return outcome_pass(
+    return broker_result_forward(
         visit, gm_job_fetch_call(pool->context, pool->broker, visit->folder, visit->options), err);
 }
 
@@ -181,12 +181,13 @@ static enum gm_status run_cancel(struct visit *visit, struct gm_error *err)
                             "tries once more, and then cancels the run in any case");
     }
     GM_TRY(weights_write(visit, false, true, err));
-    gm_pool_submissions_end(visit->out, is_sweep(visit));
+    gm_pool_submission_files_retire(visit->out, is_sweep(visit));
     visit->pool.is_spent = true;
     return GM_OK;
 }
 
-static enum gm_status visit_run(struct gm_call *call, void *ctx, struct gm_error *err)
+static enum gm_status pool_open_and_run_action(struct gm_call *call, void *ctx,
+                                               struct gm_error *err)
 {
     struct visit *visit = ctx;
     char folder[GM_PATH_MAX] = "";
@@ -204,25 +205,27 @@ static enum gm_status visit_run(struct gm_call *call, void *ctx, struct gm_error
 gradmill_status gm_pool_folder_status(gradmill_context *context, const char *folder)
 {
     struct visit visit = {.folder = folder, .work = status_get, .only_looks = true};
-    return gm_call_run(context, "status", NULL, NULL, visit_run, &visit);
+    return gm_call_run(context, "status", NULL, NULL, pool_open_and_run_action, &visit);
 }
 
 gradmill_status gm_pool_folder_verify(gradmill_context *context, const char *folder,
                                       gradmill_options options)
 {
     struct visit visit = {.folder = folder, .options = options, .work = job_verify};
-    return gm_call_run(context, "verify", gm_verify_job_options, options, visit_run, &visit);
+    return gm_call_run(context, "verify", gm_verify_job_options, options, pool_open_and_run_action,
+                       &visit);
 }
 
 gradmill_status gm_pool_folder_fetch(gradmill_context *context, const char *folder,
                                      gradmill_options options)
 {
     struct visit visit = {.folder = folder, .options = options, .work = job_fetch};
-    return gm_call_run(context, "fetch", gm_fetch_options, options, visit_run, &visit);
+    return gm_call_run(context, "fetch", gm_fetch_options, options, pool_open_and_run_action,
+                       &visit);
 }
 
 gradmill_status gm_pool_folder_cancel(gradmill_context *context, const char *folder)
 {
     struct visit visit = {.folder = folder, .work = run_cancel};
-    return gm_call_run(context, "cancel", NULL, NULL, visit_run, &visit);
+    return gm_call_run(context, "cancel", NULL, NULL, pool_open_and_run_action, &visit);
 }

@@ -146,7 +146,8 @@ static enum gm_status heartbeats_exchange(struct task *task, struct gm_ssh_proce
         if (task->unanswered++ == DEAF_BEATS)
             return gm_error_set(err, GM_TIMEOUT, "it does not answer");
         for (const uint64_t due_ms = now_ms() + BEAT_MS; now_ms() < due_ms;) {
-            const bool runs = gm_ssh_process_step(watch, NAP_MS, gm_remote_line_take, &reader);
+            const bool runs =
+                gm_ssh_process_step(watch, NAP_MS, gm_remote_output_line_parse, &reader);
             GM_TRY(pause_until(host, 0, err));
             GM_TRY(gm_ssh_link_check(&host->remote.link, err));
             if (!task->runs)
@@ -263,8 +264,8 @@ static enum gm_status worker_watch(struct gm_host *host, bool stops, struct gm_l
 
 /* ---- the thread ---- */
 
-static enum gm_status order_do(struct gm_host *host, enum gm_life_order order,
-                               struct gm_life_event *event, struct gm_error *err)
+static enum gm_status lifecycle_order_execute(struct gm_host *host, enum gm_life_order order,
+                                              struct gm_life_event *event, struct gm_error *err)
 {
     struct gm_remote_reader reader = {.take = host_reply_parse, .ctx = event};
     switch (order) {
@@ -313,7 +314,7 @@ static void pool_state_read(struct gm_host *host, const struct gm_life *life,
 }
 
 /* Publishes the host's phase and failure to the other threads. */
-static void life_publish(struct gm_host *host, const struct gm_life *life)
+static void host_phase_publish(struct gm_host *host, const struct gm_life *life)
 {
     static const atomic_bool never = false;
     if (life->is_leaving)
@@ -331,7 +332,7 @@ static void life_publish(struct gm_host *host, const struct gm_life *life)
 
 /* Runs the host's state machine to its end. The caller has made the first login, since that may
    need the terminal. */
-static void life_run(struct gm_host *host, struct gm_life *life)
+static void host_lifecycle_run(struct gm_host *host, struct gm_life *life)
 {
     struct gm_life_orders orders = {.order = GM_LIFE_NONE};
     while (orders.order != GM_LIFE_QUIT) {
@@ -342,13 +343,13 @@ static void life_run(struct gm_host *host, struct gm_life *life)
         if (orders.due_ms > now_ms())
             status = pause_until(host, orders.due_ms, &event.result);
         if (status == GM_OK)
-            status = order_do(host, orders.order, &event, &event.result);
+            status = lifecycle_order_execute(host, orders.order, &event, &event.result);
         event.result.status = status;
         pool_state_read(host, life, &event);
         gm_life_step(life, &event, now_ms(), &orders);
         for (size_t i = 0; i < orders.note_count; i++)
             gm_host_log(host, orders.notes[i].level, "%s", orders.notes[i].text);
-        life_publish(host, life);
+        host_phase_publish(host, life);
     }
     atomic_store(&host->heard_ms, 0);
     gm_ssh_logout(&host->remote.link);
@@ -357,7 +358,7 @@ static void life_run(struct gm_host *host, struct gm_life *life)
 enum gm_status gm_host_clean(struct gm_host *host, struct gm_error *err)
 {
     struct gm_life life = {.only_cleans = true};
-    life_run(host, &life);
+    host_lifecycle_run(host, &life);
     *err = life.failure;
     return life.failure.status;
 }
@@ -368,6 +369,6 @@ void *gm_host_main(void *arg)
     const struct gm_hosts *hosts = host->hosts;
     struct gm_life life = {.has_broker = hosts->line.address[0] != '\0',
                            .has_base = hosts->config.need.base.name[0] != '\0'};
-    life_run(host, &life);
+    host_lifecycle_run(host, &life);
     return NULL;
 }

@@ -94,7 +94,7 @@ enum gm_status gm_host_compare(const struct gm_host *host, const struct gm_host 
 
 /* Stores a variable that the host reports, but only if it was asked for and fits without
    truncation. */
-static void variable_take(void *ctx, const char *name, const char *value)
+static void env_variable_store(void *ctx, const char *name, const char *value)
 {
     struct gm_host *host = ctx;
     char *variables = host->remote.variables, word[GM_HOST_WORD_CHARS];
@@ -111,9 +111,9 @@ static void variable_take(void *ctx, const char *name, const char *value)
         host->facts.hides_variables = true;
 }
 
-static enum gm_status variables_ask(struct gm_host *host, struct gm_error *err)
+static enum gm_status env_variables_fetch(struct gm_host *host, struct gm_error *err)
 {
-    struct gm_remote_reader reader = {.take = variable_take, .ctx = host};
+    struct gm_remote_reader reader = {.take = env_variable_store, .ctx = host};
     host->remote.variables[0] = '\0';
     GM_TRY(gm_remote_run(&host->remote, "variables " VARIABLES, NO_INPUT, &reader, err));
     if (host->facts.hides_variables)
@@ -141,7 +141,7 @@ static void gpu_info_parse(struct gm_host_facts *facts, const char *card)
     facts->driver = number_read(digits, 9999);
 }
 
-static void disk_take(struct gm_host_disk *disk, const char *name, const char *value)
+static void disk_field_parse(struct gm_host_disk *disk, const char *name, const char *value)
 {
     const uint64_t size_bytes = number_read(value, UINT64_MAX >> 16) << 10;
     if (strcmp(name, "free_kib") == 0)
@@ -162,13 +162,13 @@ static void spare_disk_parse(struct gm_host_disk *spare, const char *value)
     if (folder == NULL || !gm_ssh_folder_is_plain(folder + 1))
         return;
     (void)snprintf(digits, sizeof digits, "%.*s", (int)(folder - value), value);
-    disk_take(&disk, "free_kib", digits);
-    disk_take(&disk, "disk", folder + 1);
+    disk_field_parse(&disk, "free_kib", digits);
+    disk_field_parse(&disk, "disk", folder + 1);
     if (disk.free_bytes > spare->free_bytes)
         *spare = disk;
 }
 
-static void fact_take(void *ctx, const char *name, const char *value)
+static void host_fact_parse(void *ctx, const char *name, const char *value)
 {
     struct gm_host_facts *facts = ctx;
     if (strcmp(name, "system") == 0)
@@ -194,17 +194,17 @@ static void fact_take(void *ctx, const char *name, const char *value)
     else if (strcmp(name, "card") == 0)
         gpu_info_parse(facts, value);
     else if (strstr(name, "work_") == name)
-        disk_take(&facts->work, name + strlen("work_"), value);
+        disk_field_parse(&facts->work, name + strlen("work_"), value);
     else if (strstr(name, "hub_") == name)
-        disk_take(&facts->hub, name + strlen("hub_"), value);
+        disk_field_parse(&facts->hub, name + strlen("hub_"), value);
 }
 
-static enum gm_status facts_ask(struct gm_host *host, struct gm_error *err)
+static enum gm_status host_facts_probe(struct gm_host *host, struct gm_error *err)
 {
     const char *name = host->hosts->config.need.cached;
     const size_t first = strcspn(name, "/");
     char folder[2 * GM_HUB_NAME_SIZE] = "", words[WORDS_CHARS];
-    struct gm_remote_reader reader = {.take = fact_take, .ctx = &host->facts};
+    struct gm_remote_reader reader = {.take = host_fact_parse, .ctx = &host->facts};
     if (name[0] != '\0')
         gm_text_append(folder, sizeof folder, "models--%.*s%s%s\n", (int)first, name,
                        name[first] == '/' ? "--" : "", name + first + (name[first] == '/'));
@@ -221,8 +221,8 @@ static enum gm_status facts_ask(struct gm_host *host, struct gm_error *err)
 
 /* Appends advice to the error: a complete --ssh argument that moves the work to a disk with
    `needed_bytes` free. */
-static enum gm_status folder_advise(const struct gm_host *host, uint64_t needed_bytes,
-                                    enum gm_status status, struct gm_error *err)
+static enum gm_status other_disk_advice_append(const struct gm_host *host, uint64_t needed_bytes,
+                                               enum gm_status status, struct gm_error *err)
 {
     const struct gm_host_disk *spare = &host->facts.spare;
     struct gm_ssh_destination there = host->remote.link.destination;
@@ -262,7 +262,8 @@ enum gm_status gm_host_disks_check(const struct gm_host *host, const struct gm_h
     if (disk_space_check(work, work_bytes + (shared ? hub_bytes : 0), err) == GM_OK &&
         disk_space_check(hub, hub_bytes, err) == GM_OK)
         return GM_OK;
-    return folder_advise(host, need->work_bytes + need->download_bytes, GM_NO_SPACE, err);
+    return other_disk_advice_append(host, need->work_bytes + need->download_bytes, GM_NO_SPACE,
+                                    err);
 }
 
 /* Refuses what looks like a cluster's login node, which all users share and which is not meant for
@@ -279,7 +280,7 @@ static enum gm_status login_node_refuse(const struct gm_host *host, struct gm_er
 
 /* ---- installing gradmill ---- */
 
-void gm_host_build_advise(const struct gm_host *host, char *text, size_t size_bytes)
+void gm_host_build_advice_append(const struct gm_host *host, char *text, size_t size_bytes)
 {
     const struct gm_host_facts *facts = &host->facts;
     gm_text_append(text, size_bytes, "in Gradmill's clone, run: ./run portable");
@@ -287,7 +288,7 @@ void gm_host_build_advise(const struct gm_host *host, char *text, size_t size_by
         gm_text_append(text, size_bytes, " %s %u", facts->capabilities, (unsigned)facts->driver);
 }
 
-static void commit_take(void *out, const char *name, const char *value)
+static void commit_reply_parse(void *out, const char *name, const char *value)
 {
     if (strcmp(name, "commit") == 0)
         gm_host_text_sanitize(out, GM_HOST_WORD_CHARS, value);
@@ -300,7 +301,7 @@ static enum gm_status remote_commit_ask(struct gm_host *host, const char *progra
                                         struct gm_error *err)
 {
     char words[WORDS_CHARS];
-    struct gm_remote_reader reader = {.take = commit_take, .ctx = commit};
+    struct gm_remote_reader reader = {.take = commit_reply_parse, .ctx = commit};
     commit[0] = '\0';
     (void)snprintf(words, sizeof words, "has %s", program);
     return gm_remote_run(&host->remote, words, NO_INPUT, &reader, err);
@@ -338,13 +339,14 @@ static enum gm_status upload_check(const struct gm_host *host, struct gm_error *
         const struct gm_host_need *need = &host->hosts->config.need;
         (void)gm_error_set(err, GM_UNSUPPORTED, "its disk %s lets no program run (noexec)",
                            facts->work.mount);
-        return folder_advise(host, need->work_bytes + need->download_bytes, GM_UNSUPPORTED, err);
+        return other_disk_advice_append(host, need->work_bytes + need->download_bytes,
+                                        GM_UNSUPPORTED, err);
     }
     if (host->hosts->portable.count > 0)
         return GM_OK;
     (void)gm_error_set(err, GM_UNAVAILABLE,
                        "it has no gradmill, and this one runs only where it was built; ");
-    gm_host_build_advise(host, err->text, sizeof err->text);
+    gm_host_build_advice_append(host, err->text, sizeof err->text);
     return GM_UNAVAILABLE;
 }
 
@@ -377,8 +379,8 @@ enum gm_status gm_host_program_ensure(struct gm_host *host, struct gm_error *err
     char commit[GM_HOST_WORD_CHARS];
     if (is_first) {
         host->facts = (struct gm_host_facts){.has_gpu = false};
-        GM_TRY(variables_ask(host, err));
-        GM_TRY(facts_ask(host, err));
+        GM_TRY(env_variables_fetch(host, err));
+        GM_TRY(host_facts_probe(host, err));
         GM_TRY(login_node_refuse(host, err));
         GM_TRY(gm_host_disks_check(host, &host->hosts->config.need, err));
     }

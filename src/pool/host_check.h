@@ -57,6 +57,6 @@ enum gm_status gm_host_devices_inspect(struct gm_host *host, struct gm_error *er
 enum gm_status gm_host_disks_check(const struct gm_host *host, const struct gm_host_need *need,
                                    struct gm_error *err) GM_MUST_USE;
 /* Appends advice with the command that builds gradmill for the host's GPUs. */
-void gm_host_build_advise(const struct gm_host *host, char *text, size_t size_bytes);
+void gm_host_build_advice_append(const struct gm_host *host, char *text, size_t size_bytes);
 
 #endif

@@ -25,7 +25,7 @@ struct inventory {
     char fault[GM_ERROR_TEXT_SIZE / 2]; /* This says why a listed GPU does not work. */
 };
 
-static void inventory_take(void *ctx, const char *name, const char *value)
+static void inventory_reply_parse(void *ctx, const char *name, const char *value)
 {
     struct inventory *inventory = ctx;
     struct gm_error ignored;
@@ -35,7 +35,7 @@ static void inventory_take(void *ctx, const char *name, const char *value)
                               DEVICES_BYTES_MAX, &inventory->said, &line, &ignored);
 }
 
-static void device_note(struct gm_host_devices *devices, const gradmill_record *row)
+static void smallest_gpu_record(struct gm_host_devices *devices, const gradmill_record *row)
 {
     const char *native = gradmill_record_text(row, "native");
     const json_int_t bytes = json_integer_value(json_object_get(row->object, "memory_bytes"));
@@ -53,7 +53,7 @@ static void device_note(struct gm_host_devices *devices, const gradmill_record *
 
 /* Returns whether a device offers the exact profile. A GPU that failed its start-up test is listed
    without it. */
-static bool is_exact(const gradmill_record *row)
+static bool has_exact_profile(const gradmill_record *row)
 {
     return strcmp(gradmill_record_text(row, "profiles.0"), gm_profile_name(GM_PROFILE_EXACT)) == 0;
 }
@@ -109,18 +109,18 @@ static void devices_count(struct inventory *inventory, struct gm_host_devices *o
         const char *backend = gradmill_record_text(&row, "backend");
         if (strcmp(backend, "cpu") == 0) {
             struct gm_host_devices cpu = {.gpu_count = 0};
-            device_note(out->gpu_count == 0 ? out : &cpu, &row);
+            smallest_gpu_record(out->gpu_count == 0 ? out : &cpu, &row);
             out->host_memory_bytes = out->gpu_count == 0 ? out->memory_bytes : cpu.memory_bytes;
         } else if (json_object_get(row.object, "compute_units") == NULL ||
                    (i < GM_DEVICES_MAX && inventory->left_out[i])) {
             continue; /* A device without compute units is the CPU, listed again through OpenCL. */
-        } else if (!is_exact(&row)) {
+        } else if (!has_exact_profile(&row)) {
             gm_host_text_sanitize(inventory->fault, sizeof inventory->fault,
                                   gradmill_record_text(&row, "reason"));
         } else {
             inventory->has_cuda |= strcmp(backend, "cuda") == 0;
             out->gpu_count++;
-            device_note(out, &row);
+            smallest_gpu_record(out, &row);
         }
     }
 }
@@ -141,7 +141,7 @@ static void fault_explain(const struct gm_host *host, const struct inventory *in
     if (strcmp(host->program, "own") == 0 || host->facts.driver == 0)
         return;
     gm_text_append(out, GM_ERROR_TEXT_SIZE, "; for kernels that suit its card and driver, ");
-    gm_host_build_advise(host, out, GM_ERROR_TEXT_SIZE);
+    gm_host_build_advice_append(host, out, GM_ERROR_TEXT_SIZE);
 }
 
 /* Writes the worker's --device and --threads arguments. A worker that does not use the CPU refuses
@@ -199,7 +199,7 @@ enum gm_status gm_host_devices_inspect(struct gm_host *host, struct gm_error *er
 {
     char words[WORDS_CHARS];
     struct inventory inventory = {.said = NULL};
-    struct gm_remote_reader reader = {.take = inventory_take, .ctx = &inventory};
+    struct gm_remote_reader reader = {.take = inventory_reply_parse, .ctx = &inventory};
     (void)snprintf(words, sizeof words, "devices %s", host->program);
     enum gm_status status = gm_remote_run(&host->remote, words, (struct gm_bytes){0}, &reader, err);
     if (status == GM_UNAVAILABLE)

@@ -67,7 +67,7 @@ static void unreachable_worker_note(const struct step *step, const char *node)
     name_set(step->life->stray, node);
 }
 
-static void greeting_tell(const struct step *step)
+static void greeting_findings_log(const struct step *step)
 {
     const struct gm_life_greeting *now = &step->event->greeting, *before = &step->life->seen;
     if (now->removed_count > 0)
@@ -90,12 +90,12 @@ static void greeting_tell(const struct step *step)
         user_note_add(step, GM_LOG_WARN, "it has restarted, or another machine has taken its name");
 }
 
-static void greeting_note(const struct step *step)
+static void host_greeting_record(const struct step *step)
 {
     struct gm_life *life = step->life;
     const struct gm_life_greeting *now = &step->event->greeting;
     const char *origin = now->origin[0] != '\0' ? now->origin : "another node";
-    greeting_tell(step);
+    greeting_findings_log(step);
     if (life->home[0] != '\0' && !is_same(life->home, now->node) && !is_same(life->home, origin))
         unreachable_worker_note(step, life->home);
     else if (now->task == GM_LIFE_TASK_SILENT && !is_same(origin, now->node))
@@ -116,7 +116,7 @@ static void greeting_note(const struct step *step)
 
 /* PULL, START and CLEAN first end any worker on another node, even if they then fail. If its end
    was not confirmed, remember that it may still run. */
-static void eviction_note(const struct step *step)
+static void worker_eviction_record(const struct step *step)
 {
     struct gm_life *life = step->life;
     if (life->seen.task == GM_LIFE_TASK_ELSEWHERE && !step->event->has_evicted)
@@ -125,14 +125,14 @@ static void eviction_note(const struct step *step)
     life->elsewhere_until_ms = 0;
 }
 
-static void outcome_note(const struct step *step)
+static void order_outcome_record(const struct step *step)
 {
     struct gm_life *life = step->life;
     const struct gm_life_event *event = step->event;
     const enum gm_life_order order = life->order;
     life->is_linked = event->is_linked;
     if (order == GM_LIFE_PULL || order == GM_LIFE_START || order == GM_LIFE_CLEAN)
-        eviction_note(step);
+        worker_eviction_record(step);
     if (order == GM_LIFE_PULL || order == GM_LIFE_START)
         name_set(life->home, life->seen.node);
     if (order == GM_LIFE_CLEAN && event->is_idle)
@@ -145,7 +145,7 @@ static void outcome_note(const struct step *step)
     if (event->result.status != GM_OK)
         return;
     if (order == GM_LIFE_GREET)
-        greeting_note(step);
+        host_greeting_record(step);
     if (order == GM_LIFE_WATCH || order == GM_LIFE_DRAIN || order == GM_LIFE_PULL) {
         life->is_idle = true;
         if (life->seen.task != GM_LIFE_TASK_ELSEWHERE)
@@ -161,7 +161,7 @@ static void outcome_note(const struct step *step)
 
 /* ---- shutting the host down ---- */
 
-static void leaving_begin(struct gm_life *life, enum gm_hosts_end end)
+static void shutdown_begin(struct gm_life *life, enum gm_hosts_end end)
 {
     life->is_leaving = true;
     life->end = end;
@@ -178,10 +178,11 @@ static void host_give_up(const struct step *step, const struct gm_error *why)
         user_note_add(step, GM_LOG_WARN, "it is given up: %s", why->text);
     life->is_lost = true;
     life->failure = *why;
-    leaving_begin(life, GM_HOSTS_DRAIN);
+    shutdown_begin(life, GM_HOSTS_DRAIN);
 }
 
-static enum gm_life_order failure_quit(const struct step *step, const struct gm_error *why)
+static enum gm_life_order cleanup_failure_report(const struct step *step,
+                                                 const struct gm_error *why)
 {
     struct gm_life *life = step->life;
     const bool is_unreached = life->order == GM_LIFE_LOGIN || !step->event->is_linked;
@@ -197,7 +198,7 @@ static enum gm_life_order failure_quit(const struct step *step, const struct gm_
     return GM_LIFE_QUIT;
 }
 
-static enum gm_life_order success_quit(const struct step *step, bool keeps)
+static enum gm_life_order cleanup_success_report(const struct step *step, bool keeps)
 {
     const struct gm_life *life = step->life;
     const char *files = keeps ? "are kept for 12 hours; " TIMER_ADVICE : "are deleted";
@@ -213,7 +214,7 @@ static enum gm_life_order success_quit(const struct step *step, bool keeps)
     return GM_LIFE_QUIT;
 }
 
-static void elsewhere_describe(const struct gm_life *life, struct gm_error *out)
+static void wrong_node_error_set(const struct gm_life *life, struct gm_error *out)
 {
     (void)gm_error_set(out, GM_BUSY,
                        "this login has reached %s, while its worker runs on %s; since the name "
@@ -237,25 +238,27 @@ static enum gm_life_order shutdown_next_order(const struct step *step)
     if (drains && life->seen.task == GM_LIFE_TASK_ELSEWHERE) {
         if (life->last_searches++ < LAST_SEARCHES_MAX)
             return GM_LIFE_LOGIN;
-        elsewhere_describe(life, &elsewhere);
-        return failure_quit(step, &elsewhere);
+        wrong_node_error_set(life, &elsewhere);
+        return cleanup_failure_report(step, &elsewhere);
     }
     if (drains && life->seen.task == GM_LIFE_TASK_RUNS && !life->is_idle)
         return life->has_broker && !life->has_tunnel ? GM_LIFE_TUNNEL : GM_LIFE_DRAIN;
-    return drains && life->end == GM_HOSTS_PAUSE ? success_quit(step, true) : GM_LIFE_CLEAN;
+    return drains && life->end == GM_HOSTS_PAUSE ? cleanup_success_report(step, true)
+                                                 : GM_LIFE_CLEAN;
 }
 
-static enum gm_life_order leaving_continue(const struct step *step)
+static enum gm_life_order shutdown_state_advance(const struct step *step)
 {
     struct gm_life *life = step->life;
     const struct gm_error *result = &step->event->result;
     if (result->status == GM_OK)
-        return life->order == GM_LIFE_CLEAN ? success_quit(step, false) : shutdown_next_order(step);
+        return life->order == GM_LIFE_CLEAN ? cleanup_success_report(step, false)
+                                            : shutdown_next_order(step);
     if (life->order == GM_LIFE_DRAIN && step->event->is_banned)
         return shutdown_next_order(step);
     if (life->order == GM_LIFE_LOGIN || !gm_retry_is_passing(result->status) ||
         life->last_retries++ == LAST_RETRIES_MAX)
-        return failure_quit(step, result);
+        return cleanup_failure_report(step, result);
     life->is_linked = false;
     return shutdown_next_order(step);
 }
@@ -319,7 +322,7 @@ static void wrong_node_handle(const struct step *step)
 {
     struct gm_life *life = step->life;
     struct gm_error why;
-    elsewhere_describe(life, &why);
+    wrong_node_error_set(life, &why);
     if (!life->is_checked || step->now_ms >= life->elsewhere_until_ms) {
         user_note_add(step, GM_LOG_WARN, "%s. That worker is to be replaced by one here", why.text);
         return;
@@ -374,7 +377,7 @@ static enum gm_life_order working_next_order(const struct step *step)
     return life->has_base && !life->has_pulled ? GM_LIFE_PULL : GM_LIFE_START;
 }
 
-static enum gm_life_order working_continue(const struct step *step)
+static enum gm_life_order working_state_advance(const struct step *step)
 {
     struct gm_life *life = step->life;
     const struct gm_life_event *event = step->event;
@@ -384,7 +387,7 @@ static enum gm_life_order working_continue(const struct step *step)
         (void)gm_error_set(&ban, GM_UNTRUSTED, "it is banned");
         host_give_up(step, &ban);
     } else if (event->is_ending) {
-        leaving_begin(life, event->end);
+        shutdown_begin(life, event->end);
     } else {
         outcome_handle(step);
     }
@@ -397,8 +400,8 @@ void gm_life_step(struct gm_life *life, const struct gm_life_event *event, uint6
     const struct step step = {life, event, now_ms, out};
     out->note_count = 0;
     out->due_ms = now_ms;
-    outcome_note(&step);
-    out->order = life->is_leaving ? leaving_continue(&step) : working_continue(&step);
+    order_outcome_record(&step);
+    out->order = life->is_leaving ? shutdown_state_advance(&step) : working_state_advance(&step);
     if (out->order == GM_LIFE_LOGIN)
         life->has_tunnel = life->is_greeted = false;
     life->order = out->order;

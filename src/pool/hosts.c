@@ -54,7 +54,7 @@ enum gm_status gm_host_ban_check(const struct gm_host *host, struct gm_error *er
                : GM_OK;
 }
 
-static enum gm_status nap(const struct gm_hosts *hosts, struct gm_error *err)
+static enum gm_status sleep_and_stop_check(const struct gm_hosts *hosts, struct gm_error *err)
 {
     gm_clock_wait_ms(NAP_MS);
     return atomic_load(hosts->config.stop) ? gm_error_set(err, GM_CANCELLED, "stopped") : GM_OK;
@@ -80,8 +80,8 @@ void gm_hosts_config_from_args(struct gm_hosts_config *config, const struct gm_a
 }
 
 /* Returns the path of the file that stores the name which the user last gave to this key's host. */
-static const char *name_path(const struct gm_hosts *hosts, const char *key,
-                             char out[static GM_PATH_MAX])
+static const char *host_name_file_path(const struct gm_hosts *hosts, const char *key,
+                                       char out[static GM_PATH_MAX])
 {
     out[0] = '\0';
     gm_text_append(out, GM_PATH_MAX, "%s/hosts/%s.name", hosts->config.folder, key);
@@ -92,8 +92,8 @@ static enum gm_status host_name_store(const struct gm_host *host, struct gm_erro
 {
     char key[GM_KEY_HEX_SIZE], path[GM_PATH_MAX];
     const char *name = host->remote.link.name;
-    return gm_file_write(name_path(host->hosts, gm_key_public_hex(key, &host->key), path), 0600,
-                         (struct gm_bytes){(const uint8_t *)name, strlen(name)}, err);
+    return gm_file_write(host_name_file_path(host->hosts, gm_key_public_hex(key, &host->key), path),
+                         0600, (struct gm_bytes){(const uint8_t *)name, strlen(name)}, err);
 }
 
 /* Sets the path of the host's key file. `user` is empty for the key that all users at the host's
@@ -207,7 +207,7 @@ enum gm_status gm_hosts_check(struct gm_hosts *hosts, const char *line, struct g
             return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
     }
     for (bool waits = !hosts->config.tolerant; waits;) {
-        GM_TRY(nap(hosts, err));
+        GM_TRY(sleep_and_stop_check(hosts, err));
         waits = false;
         for (const struct gm_host *host = hosts->all; host < end; host++) {
             const enum gm_host_phase phase = atomic_load(&host->phase);
@@ -248,8 +248,9 @@ static struct gm_host *host_with_key(struct gm_hosts *hosts, const char *hex)
     return NULL;
 }
 
-static enum gm_status members_call(struct gm_hosts *hosts, const char *action, const char *who,
-                                   gradmill_options options, struct gm_error *err)
+static enum gm_status broker_members_request(struct gm_hosts *hosts, const char *action,
+                                             const char *who, gradmill_options options,
+                                             struct gm_error *err)
 {
     gradmill_context *context = hosts->watch_context;
     const gradmill_status status =
@@ -264,7 +265,7 @@ static void unused_host_warn(const struct gm_hosts *hosts, const char *key)
     char path[GM_PATH_MAX];
     struct gm_buf name;
     gm_buf_init(&name, GM_SSH_NAME_CHARS);
-    if (gm_file_read(name_path(hosts, key, path), &name, NULL) == GM_OK)
+    if (gm_file_read(host_name_file_path(hosts, key, path), &name, NULL) == GM_OK)
         gm_log(hosts->config.log, GM_LOG_WARN,
                "%.*s is no longer used. It may keep the job's data for 12 hours, and if you rent "
                "it, the rent still runs",
@@ -274,8 +275,8 @@ static void unused_host_warn(const struct gm_hosts *hosts, const char *key)
 
 /* Records which of the current hosts are banned, and removes the keys of hosts that are no longer
    used. */
-static enum gm_status members_review(struct gm_hosts *hosts, const json_t *rows,
-                                     struct gm_error *err)
+static enum gm_status members_bans_sync_and_prune(struct gm_hosts *hosts, const json_t *rows,
+                                                  struct gm_error *err)
 {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const gradmill_record row = {.object = json_array_get(rows, i)};
@@ -289,7 +290,7 @@ static enum gm_status members_review(struct gm_hosts *hosts, const json_t *rows,
         } else if (host == NULL && !is_banned &&
                    strcmp(gradmill_record_text(&row, "groups.0"), GROUP) == 0) {
             unused_host_warn(hosts, key);
-            GM_TRY(members_call(hosts, "remove", key, NULL, err));
+            GM_TRY(broker_members_request(hosts, "remove", key, NULL, err));
         }
     }
     return GM_OK;
@@ -299,14 +300,16 @@ static enum gm_status keys_admit(struct gm_hosts *hosts, struct gm_error *err)
 {
     static const char *const traits[] = {"role=worker", "group=" GROUP, NULL};
     char key[GM_KEY_HEX_SIZE];
-    GM_TRY(members_call(hosts, "list", NULL, NULL, err));
+    GM_TRY(broker_members_request(hosts, "list", NULL, NULL, err));
     json_t *listing = json_incref(gradmill_context_result(hosts->watch_context)->object);
-    const enum gm_status status = members_review(hosts, json_object_get(listing, "rows"), err);
+    const enum gm_status status =
+        members_bans_sync_and_prune(hosts, json_object_get(listing, "rows"), err);
     json_decref(listing);
     GM_TRY(status);
     for (struct gm_host *host = hosts->all; host < hosts->all + hosts->config.count; host++) {
         if (!atomic_load(&host->banned))
-            GM_TRY(members_call(hosts, "add", gm_key_public_hex(key, &host->key), traits, err));
+            GM_TRY(broker_members_request(hosts, "add", gm_key_public_hex(key, &host->key), traits,
+                                          err));
     }
     return GM_OK;
 }
@@ -406,7 +409,7 @@ static void late_workers_warn(const struct gm_hosts *hosts)
     }
 }
 
-enum gm_status gm_hosts_await(struct gm_hosts *hosts, struct gm_error *err)
+enum gm_status gm_hosts_workers_await(struct gm_hosts *hosts, struct gm_error *err)
 {
     uint64_t late_ms = now_ms() + LATE_MS;
     for (uint64_t due_ms = UINT64_MAX; now_ms() < due_ms;) {
@@ -424,7 +427,7 @@ enum gm_status gm_hosts_await(struct gm_hosts *hosts, struct gm_error *err)
             late_workers_warn(hosts);
             late_ms = now_ms() + LATE_MS;
         }
-        GM_TRY(nap(hosts, err));
+        GM_TRY(sleep_and_stop_check(hosts, err));
     }
     return GM_OK;
 }

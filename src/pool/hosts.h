@@ -42,7 +42,7 @@ struct gm_hosts_config {
     const char *threads;                 /* the value of --threads; may be NULL */
     struct gm_host_need need;
     const struct gm_log *log;
-    /* Setting this flag cancels gm_hosts_open, gm_hosts_check and gm_hosts_await. */
+    /* Setting this flag cancels gm_hosts_open, gm_hosts_check and gm_hosts_workers_await. */
     const atomic_bool *stop;
 };
 
@@ -94,7 +94,7 @@ enum gm_status gm_hosts_disks_check(const struct gm_hosts *hosts, const struct g
 enum gm_status gm_hosts_serve(struct gm_hosts *hosts, gradmill_broker *broker, size_t needed,
                               gradmill_context *dependent, struct gm_error *err) GM_MUST_USE;
 /* Waits until the needed workers have joined the broker, and gives the others some seconds more. */
-enum gm_status gm_hosts_await(struct gm_hosts *hosts, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_hosts_workers_await(struct gm_hosts *hosts, struct gm_error *err) GM_MUST_USE;
 /* Fails if too few hosts are left, with the reason why one was given up. A ban is reported in
    preference to other reasons. */
 enum gm_status gm_hosts_enough_check(const struct gm_hosts *hosts,

@@ -71,8 +71,9 @@ static enum gm_status download_size(struct gm_call *call, const char *base,
     return listing.is_known ? GM_OK : status;
 }
 
-static enum gm_status unpulled_measure(struct gm_call *call, const struct gm_job_source *source,
-                                       struct gm_job_needs *out, struct gm_error *err)
+static enum gm_status needs_estimate_without_base(struct gm_call *call,
+                                                  const struct gm_job_source *source,
+                                                  struct gm_job_needs *out, struct gm_error *err)
 {
     struct gm_job *job;
     GM_TRY(gm_job_open(source, &job, err));
@@ -107,8 +108,8 @@ static uint64_t safetensors_files_bytes(const char *folder)
 
 /* Works out a job's needs from its recipe. Hosts can download only frozen weights from the Hub,
    since trained weights are part of the job's initial state. */
-static enum gm_status composed_measure(const struct gm_composed *composed, struct gm_job_needs *out,
-                                       struct gm_error *err)
+static enum gm_status needs_estimate_from_recipe(const struct gm_composed *composed,
+                                                 struct gm_job_needs *out, struct gm_error *err)
 {
     const struct gm_job *job = composed->job;
     const struct gm_recipe *recipe = &composed->recipe;
@@ -149,7 +150,7 @@ static enum gm_status job_plan_measure(struct gm_call *call, const struct gm_job
     gm_blob_store_cancel_on(store, call->cancelled);
     enum gm_status status = gm_compose_source(source, GM_COMPOSE_OUTLINE, store, &composed, err);
     if (status == GM_OK) {
-        status = composed_measure(&composed, out, err);
+        status = needs_estimate_from_recipe(&composed, out, err);
         gm_composed_fini(&composed);
     }
     gm_blob_store_close(store);
@@ -172,12 +173,12 @@ static bool base_is_missing(const struct gm_job_source *source)
 
 /* Adds the base model's download to a dry run, which has planned with its config alone. If the Hub
    cannot be reached, this only warns, so that the run still quotes a time. */
-static void download_add(struct gm_call *call, const struct gm_job_source *source,
-                         struct gm_job_needs *needs)
+static void base_download_needs_add(struct gm_call *call, const struct gm_job_source *source,
+                                    struct gm_job_needs *needs)
 {
     struct gm_job_needs unpulled;
     struct gm_error why;
-    if (unpulled_measure(call, source, &unpulled, &why) != GM_OK) {
+    if (needs_estimate_without_base(call, source, &unpulled, &why) != GM_OK) {
         gm_call_log(call, GM_LOG_WARN, "the disks are checked without the base's download: %s",
                     why.text);
         return;
@@ -198,12 +199,12 @@ static enum gm_status source_measure(struct gm_call *call, const struct gm_job_s
     char *scratch;
     const bool is_missing = base_is_missing(source);
     if (is_missing && !gm_args_has(&call->args, "--dry-run"))
-        return unpulled_measure(call, source, out, err);
+        return needs_estimate_without_base(call, source, out, err);
     GM_TRY(gm_scratch_make(&scratch, err));
     const enum gm_status status = job_plan_measure(call, source, scratch, out, err);
     gm_scratch_remove(scratch);
     if (status == GM_OK && is_missing)
-        download_add(call, source, out);
+        base_download_needs_add(call, source, out);
     return status;
 }
 
@@ -238,7 +239,7 @@ static enum gm_status grid_measure(struct gm_call *call, const struct gm_job_sou
         struct gm_sweep_source source;
         struct gm_job_needs *needs = &out->jobs[out->count];
         json_t *job = json_array_get(jobs, out->count);
-        const char *name = gm_sweep_job_text(job, "name");
+        const char *name = gm_sweep_job_field_text(job, "name");
         enum gm_status status = gm_sweep_source_make(shared, job, &source, err);
         if (status == GM_OK)
             status = job_measure(call, &source.job, needs, err);
@@ -277,12 +278,13 @@ const struct gm_job_needs *gm_run_needs_largest(const struct gm_run_needs *run)
     return largest;
 }
 
-bool gm_job_needs_fit(const struct gm_job_needs *needs, const struct gm_host_devices *devices)
+bool gm_job_needs_fit_devices(const struct gm_job_needs *needs,
+                              const struct gm_host_devices *devices)
 {
     const struct gm_fit_offer offer = {
         .memory_bytes = devices->memory_bytes,
         .room = {.recomputes = true, .host_bytes = gm_host_pinned_bytes(devices)}};
-    return gm_fit_task(&needs->sizes, GM_TASK_GRADIENT, &offer);
+    return gm_fit_offer_can_run_task(&needs->sizes, GM_TASK_GRADIENT, &offer);
 }
 
 /* ---- this machine's disks ---- */
@@ -306,10 +308,11 @@ static void place_disk_find(struct place *place)
         *strrchr(path, '/') = '\0';
     place->disk = info.id.disk;
     place->free_bytes =
-        gm_path_disk(path, &disk, NULL) == GM_OK ? disk.available_bytes : UINT64_MAX;
+        gm_path_disk_space(path, &disk, NULL) == GM_OK ? disk.available_bytes : UINT64_MAX;
 }
 
-static enum gm_status places_check(struct place *places, size_t count, struct gm_error *err)
+static enum gm_status disks_free_space_check(struct place *places, size_t count,
+                                             struct gm_error *err)
 {
     char needed[GM_TEXT_SIZE_CHARS], spare[GM_TEXT_SIZE_CHARS];
     for (size_t i = 0; i < count; i++)
@@ -347,7 +350,8 @@ enum gm_status gm_run_needs_disks_check(const struct gm_run_needs *run, const ch
          .what = "HF_HOME",
          .needed_bytes = needs->pull_bytes},
     };
-    const enum gm_status status = places_check(places, sizeof places / sizeof *places, err);
+    const enum gm_status status =
+        disks_free_space_check(places, sizeof places / sizeof *places, err);
     gm_mem_free(cache);
     return status;
 }

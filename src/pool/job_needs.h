@@ -44,6 +44,7 @@ enum gm_status gm_run_needs_disks_check(const struct gm_run_needs *run, const ch
                                         struct gm_error *err) GM_MUST_USE;
 /* Returns whether the job may fit these devices, if they recompute activations and use half of the
    host's memory. */
-bool gm_job_needs_fit(const struct gm_job_needs *needs, const struct gm_host_devices *devices);
+bool gm_job_needs_fit_devices(const struct gm_job_needs *needs,
+                              const struct gm_host_devices *devices);
 
 #endif

@@ -102,8 +102,8 @@ enum gm_status gm_pool_keys_find(const char *folder, char out[static GM_PATH_MAX
     return GM_OK;
 }
 
-static enum gm_status mark_make(const char *folder, char keys[static GM_PATH_MAX],
-                                struct gm_error *err)
+static enum gm_status pool_marker_file_create(const char *folder, char keys[static GM_PATH_MAX],
+                                              struct gm_error *err)
 {
     char mark[sizeof MARK_START + ID_CHARS] = MARK_START, *hex = mark + strlen(MARK_START);
     uint8_t id[ID_BYTES];
@@ -115,11 +115,11 @@ static enum gm_status mark_make(const char *folder, char keys[static GM_PATH_MAX
     return text_write(folder, GM_PRIVATE_POOL_MARK, is_apart ? mark : "", err);
 }
 
-enum gm_status gm_pool_keys_claim(const char *folder, char out[static GM_PATH_MAX],
-                                  struct gm_error *err)
+enum gm_status gm_pool_keys_folder_ensure(const char *folder, char out[static GM_PATH_MAX],
+                                          struct gm_error *err)
 {
     if (!has_file(folder, GM_PRIVATE_POOL_MARK))
-        GM_TRY(mark_make(folder, out, err));
+        GM_TRY(pool_marker_file_create(folder, out, err));
     GM_TRY(gm_pool_keys_find(folder, out, err));
     return strcmp(out, folder) != 0 ? text_write(out, "folder", folder, err) : GM_OK;
 }

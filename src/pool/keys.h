@@ -18,8 +18,8 @@ enum gm_status gm_pool_keys_find(const char *folder, char out[static GM_PATH_MAX
                                  struct gm_error *err) GM_MUST_USE;
 /* Works like gm_pool_keys_find, for a caller that holds the pool's lock. It also creates a new
    pool's marker and key folder, and records the new location of a pool that was moved. */
-enum gm_status gm_pool_keys_claim(const char *folder, char out[static GM_PATH_MAX],
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_pool_keys_folder_ensure(const char *folder, char out[static GM_PATH_MAX],
+                                          struct gm_error *err) GM_MUST_USE;
 
 /* Stores a value of --ssh in the key folder, so that the host can later be cleaned without being
    named again. */

@@ -85,7 +85,7 @@ static enum gm_status listing_get(struct gm_market *market, const struct gm_mess
         struct gm_reply reply;
         json_t *rows;
         int line;
-        GM_TRY(gm_market_members_ask(market, request, GM_MESSAGE_LISTING, &reply, err));
+        GM_TRY(gm_market_members_request(market, request, GM_MESSAGE_LISTING, &reply, err));
         const struct gm_msg_listing *listing = &reply.message.listing;
         enum gm_status status = gm_json_decode(listing->rows, 0, JSON_BYTES_MAX, &rows, &line, err);
         if (status == GM_OK && json_array_extend(json_object_get(out, "rows"), rows) != 0)
@@ -100,8 +100,8 @@ static enum gm_status listing_get(struct gm_market *market, const struct gm_mess
     return GM_OK;
 }
 
-static enum gm_status change_ask(struct gm_buyer *buyer, enum gm_member_action action, json_t *out,
-                                 struct gm_error *err)
+static enum gm_status member_change_request(struct gm_buyer *buyer, enum gm_member_action action,
+                                            json_t *out, struct gm_error *err)
 {
     const struct gm_args *args = &buyer->call->args;
     struct gm_message request = {.type = GM_MESSAGE_MEMBER_SET, .member_set.action = action};
@@ -153,7 +153,7 @@ static enum gm_status members_ask(struct gm_buyer *buyer, json_t *out, struct gm
     }
     for (size_t i = 0; named && i < sizeof actions / sizeof *actions; i++) {
         if (strcmp(word, actions[i]) == 0)
-            return change_ask(buyer, (enum gm_member_action)i, out, err);
+            return member_change_request(buyer, (enum gm_member_action)i, out, err);
     }
     return gm_error_set(err, GM_USAGE, "expected " GM_MEMBERS_USAGE);
 }

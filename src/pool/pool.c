@@ -139,7 +139,8 @@ static json_t *value_json(const struct gm_option *option, const char *value)
 }
 
 /* Notes a changed option for the user. A URL's value is not shown, since it may hold a password. */
-static void change_note(struct gm_pool *pool, const struct gm_option *option, const char *value)
+static void option_change_record(struct gm_pool *pool, const struct gm_option *option,
+                                 const char *value)
 {
     gm_text_append(pool->changes, sizeof pool->changes, "%s%s",
                    pool->changes[0] != '\0' ? ", " : "", option->name);
@@ -162,7 +163,7 @@ static enum gm_status option_remember(struct gm_pool *pool, const struct gm_args
         failed |= json_array_append_new(values, value_json(option, value));
     if (has_file(pool, "up.json") &&
         !json_equal(values, json_object_get(pool->options, option->name)))
-        change_note(pool, option, gm_args_given(args, option->name));
+        option_change_record(pool, option, gm_args_given(args, option->name));
     failed |= json_object_set_new(pool->options, option->name, values);
     return failed == 0 ? GM_OK
                        : gm_error_set(err, GM_USAGE, "%s: the value must be UTF-8", option->name);
@@ -202,7 +203,7 @@ enum gm_status gm_pool_open_private(struct gm_pool *pool, const char *folder, bo
     if (is_temporary)
         memcpy(pool->keys, pool->folder, GM_PATH_MAX);
     else
-        GM_TRY(gm_pool_keys_claim(pool->folder, pool->keys, err));
+        GM_TRY(gm_pool_keys_folder_ensure(pool->folder, pool->keys, err));
     if (has_file(pool, "state.db") && !gm_path_exists(gm_pool_key_path(pool, "broker.key", path)))
         return gm_error_set(err, GM_NOT_FOUND, "%s is gone, and the run in %s needs it", path,
                             folder);
@@ -249,13 +250,13 @@ enum gm_status gm_pool_save(const struct gm_pool *pool, struct gm_error *err)
 /* ---- the user's own pool ---- */
 
 /* A failure is ignored, since a pool must also run without a home folder. */
-void gm_pool_remember(const struct gm_pool *pool)
+void gm_pool_config_link_save(const struct gm_pool *pool)
 {
     char link[GM_CONFIG_TEXT_SIZE];
     if (gm_config_path("pool", link, NULL) != GM_OK)
         return;
     gm_path_discard(link);
-    (void)!gm_path_alias(pool->folder, link, NULL);
+    (void)!gm_path_symlink_or_link(pool->folder, link, NULL);
 }
 
 static bool folder_is_pool(struct gm_pool *pool, const char *folder)

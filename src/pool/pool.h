@@ -48,7 +48,7 @@ const char *gm_pool_key_path(const struct gm_pool *pool, const char *name,
 
 /* Records this pool as the user's own. A pool that the user has joined as its operator takes
    precedence over the last one recorded. */
-void gm_pool_remember(const struct gm_pool *pool);
+void gm_pool_config_link_save(const struct gm_pool *pool);
 
 enum gm_pool_choice {
     /* Use the folder of --dir or its default, since it has a pool or the user has none. */

@@ -13,7 +13,7 @@ static void log_line_forward(void *call, enum gm_log_level level, const char *te
     gm_call_log(call, level, "%s", text);
 }
 
-static struct gm_log log_of(struct gm_call *call)
+static struct gm_log forwarding_log_make(struct gm_call *call)
 {
     return (struct gm_log){.level = GM_LOG_INFO, .take = log_line_forward, .take_ctx = call};
 }
@@ -21,7 +21,7 @@ static struct gm_log log_of(struct gm_call *call)
 enum gm_status gm_hosts_survey(struct gm_call *call, struct gm_host_devices *out, size_t *count,
                                struct gm_error *err)
 {
-    const struct gm_log log = log_of(call);
+    const struct gm_log log = forwarding_log_make(call);
     struct gm_hosts_config config = {.log = &log, .stop = call->cancelled};
     struct gm_hosts *hosts;
     gm_hosts_config_from_args(&config, &call->args);
@@ -72,7 +72,7 @@ static enum gm_status broker_dial(struct gm_private_pool *pool, struct gm_error 
     char key[sizeof "key=" + GM_PATH_MAX] = "";
     gm_text_append(key, sizeof key, "key=%s/broker.key", pool->pool.keys);
     const char *const options[] = {key, "proxy=none", NULL};
-    GM_TRY(gm_private_pool_status(
+    GM_TRY(gm_private_pool_status_convert(
         pool, gm_broker_open_call(pool->context, pool->processes.line, options, &pool->broker),
         err));
     gm_buyer_pool_wording_enable(pool->broker);
@@ -100,11 +100,12 @@ static void context_cancel(void *context)
     gradmill_context_cancel(context);
 }
 
-static enum gm_status pool_begin(struct gm_private_pool *pool, struct gm_call *call,
-                                 const char *folder, struct gm_error *err)
+static enum gm_status pool_contexts_and_folder_open(struct gm_private_pool *pool,
+                                                    struct gm_call *call, const char *folder,
+                                                    struct gm_error *err)
 {
     pool->call = call;
-    pool->log = log_of(call);
+    pool->log = forwarding_log_make(call);
     pool->context = pool->first_context = gm_call_context_new(call);
     pool->last_context = gm_call_context_new(call);
     if (pool->first_context == NULL || pool->last_context == NULL)
@@ -117,7 +118,7 @@ enum gm_status gm_private_pool_open_broker_only(struct gm_private_pool *pool, st
                                                 const char *folder, bool only_looks,
                                                 struct gm_error *err)
 {
-    const enum gm_status status = pool_begin(pool, call, folder, err);
+    const enum gm_status status = pool_contexts_and_folder_open(pool, call, folder, err);
     if (status != GM_BUSY)
         return status == GM_OK ? broker_start(pool, err) : status;
     if (!only_looks)
@@ -131,7 +132,7 @@ enum gm_status gm_private_pool_open(struct gm_private_pool *pool, struct gm_call
                                     const char *folder, const struct gm_host_need *need,
                                     struct gm_error *err)
 {
-    GM_TRY(pool_begin(pool, call, folder, err));
+    GM_TRY(pool_contexts_and_folder_open(pool, call, folder, err));
     struct gm_hosts_config config = {
         .folder = pool->pool.keys, .need = *need, .log = &pool->log, .stop = call->cancelled};
     gm_hosts_config_from_args(&config, &call->args);
@@ -144,8 +145,8 @@ enum gm_status gm_private_pool_open(struct gm_private_pool *pool, struct gm_call
     return gm_hosts_check(pool->hosts, pool->processes.line, err);
 }
 
-enum gm_status gm_private_pool_status(struct gm_private_pool *pool, gradmill_status status,
-                                      struct gm_error *err)
+enum gm_status gm_private_pool_status_convert(struct gm_private_pool *pool, gradmill_status status,
+                                              struct gm_error *err)
 {
     if (status == GRADMILL_OK)
         return GM_OK;
@@ -158,7 +159,7 @@ enum gm_status gm_private_pool_status(struct gm_private_pool *pool, gradmill_sta
     return gm_error_set(err, (enum gm_status)status, "%s", gradmill_context_error(pool->context));
 }
 
-bool gm_private_pool_release(struct gm_private_pool *pool, enum gm_hosts_end end)
+bool gm_private_pool_hosts_release(struct gm_private_pool *pool, enum gm_hosts_end end)
 {
     const bool has_broker = pool->has_supervisor && !atomic_load(&pool->has_failed);
     if (pool->call == NULL || pool->is_released)
@@ -185,7 +186,7 @@ void gm_private_pool_close(struct gm_private_pool *pool, enum gm_hosts_end end)
 {
     if (pool->call == NULL)
         return;
-    (void)gm_private_pool_release(pool, end);
+    (void)gm_private_pool_hosts_release(pool, end);
     atomic_store(&pool->closing, true);
     if (pool->has_supervisor)
         (void)pthread_join(pool->supervisor, NULL);

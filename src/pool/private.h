@@ -51,12 +51,12 @@ enum gm_status gm_private_pool_open_broker_only(struct gm_private_pool *pool, st
                                                 struct gm_error *err) GM_MUST_USE;
 /* Converts the status of a request that used the pool's context. If the pool itself cancelled the
    request, the error gives the pool's reason. */
-enum gm_status gm_private_pool_status(struct gm_private_pool *pool, gradmill_status status,
-                                      struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_private_pool_status_convert(struct gm_private_pool *pool, gradmill_status status,
+                                              struct gm_error *err) GM_MUST_USE;
 /* Ends the hosts' workers, and returns whether the broker still answers. Afterwards, cancelling the
    call no longer cancels `context`, and requests no longer wait for a full disk to clear. */
-bool gm_private_pool_release(struct gm_private_pool *pool, enum gm_hosts_end end);
-/* Closes the pool, after calling gm_private_pool_release unless that has been done. */
+bool gm_private_pool_hosts_release(struct gm_private_pool *pool, enum gm_hosts_end end);
+/* Closes the pool, after calling gm_private_pool_hosts_release unless that has been done. */
 void gm_private_pool_close(struct gm_private_pool *pool, enum gm_hosts_end end);
 
 #endif

@@ -67,7 +67,7 @@ static void warnings_show(const struct gm_pool_processes *p)
     gm_file_close(&log);
 }
 
-static bool ready_read(struct gm_pool_processes *p)
+static bool broker_ready_line_read(struct gm_pool_processes *p)
 {
     char line[LINE_CHARS];
     const char *address = "", *page = "";
@@ -82,7 +82,7 @@ static bool ready_read(struct gm_pool_processes *p)
 }
 
 /* Turns the broker's exit code and last error message into the pool's error. */
-static enum gm_status broker_error(const struct gm_pool_processes *p, struct gm_error *err)
+static enum gm_status broker_exit_error_set(const struct gm_pool_processes *p, struct gm_error *err)
 {
     static const char verb[] = "gradmill broker: ";
     char line[LINE_CHARS];
@@ -243,11 +243,11 @@ enum gm_status gm_pool_hosts_open(struct gm_pool_processes *processes, const str
 enum gm_status gm_pool_start(struct gm_pool_processes *processes, struct gm_error *err)
 {
     GM_TRY(broker_start(processes, err));
-    for (; !ready_read(processes); gm_clock_wait_ms(POLL_MS)) {
+    for (; !broker_ready_line_read(processes); gm_clock_wait_ms(POLL_MS)) {
         if (atomic_load(processes->stop))
             return gm_error_set(err, GM_CANCELLED, "stopped");
         if (!gm_child_runs(&processes->broker))
-            return broker_error(processes, err);
+            return broker_exit_error_set(processes, err);
     }
     warnings_show(processes);
     GM_TRY(join_line_make(processes, err));
@@ -256,7 +256,7 @@ enum gm_status gm_pool_start(struct gm_pool_processes *processes, struct gm_erro
 
 enum gm_status gm_pool_attach(struct gm_pool_processes *processes, struct gm_error *err)
 {
-    if (processes->pool->broker_key[0] == '\0' || !ready_read(processes))
+    if (processes->pool->broker_key[0] == '\0' || !broker_ready_line_read(processes))
         return gm_error_set(err, GM_BUSY, "%s: another run is starting in this folder",
                             processes->pool->folder);
     return join_line_make(processes, err);
@@ -271,7 +271,7 @@ static bool restart_is_due(const struct gm_pool_processes *p, struct gm_child *c
     const bool is_broker = child == &p->broker;
     if (child->pid == 0)
         return now_ms >= restart->due_ms;
-    if (gm_child_runs(child) || (is_broker && !gm_restart_helps(child->code)))
+    if (gm_child_runs(child) || (is_broker && !gm_restart_may_fix_exit_code(child->code)))
         return false;
     gm_restart_plan(restart, now_ms);
     gm_log(p->log, GM_LOG_INFO,
@@ -301,8 +301,8 @@ enum gm_status gm_pool_supervise(struct gm_pool_processes *processes, struct gm_
         const uint64_t now_ms = gm_clock_monotonic_ns() / 1000000;
         if (restart_is_due(processes, broker, &processes->broker_restart, now_ms))
             GM_TRY(broker_start(processes, err));
-        if (broker->pid == 0 && !gm_restart_helps(broker->code))
-            return broker->code == 0 ? GM_OK : broker_error(processes, err);
+        if (broker->pid == 0 && !gm_restart_may_fix_exit_code(broker->code))
+            return broker->code == 0 ? GM_OK : broker_exit_error_set(processes, err);
         if (broker->pid == 0)
             atomic_store(&processes->broker_down_ms, now_ms);
         if (!processes->is_idle &&

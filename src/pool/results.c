@@ -19,12 +19,12 @@ bool gm_pool_has_model(const char *folder)
     return found;
 }
 
-static json_t *result_of(const struct gm_pool_results *results)
+static json_t *last_call_result_json(const struct gm_pool_results *results)
 {
     return gradmill_context_result(results->pool->context)->object;
 }
 
-static unsigned long long count_of(const json_t *object, const char *name)
+static unsigned long long json_count_get(const json_t *object, const char *name)
 {
     return (unsigned long long)json_integer_value(json_object_get(object, name));
 }
@@ -34,8 +34,8 @@ static unsigned long long count_of(const json_t *object, const char *name)
 /* An empty file with one of these names in the pool records that the option was given. */
 static const char half_mark[] = "wants-half", merge_mark[] = "wants-merge";
 
-static enum gm_status mark_set(const struct gm_pool *pool, const char *name, bool is_set,
-                               struct gm_error *err)
+static enum gm_status marker_file_set(const struct gm_pool *pool, const char *name, bool is_set,
+                                      struct gm_error *err)
 {
     char path[GM_PATH_MAX];
     if (gm_path_exists(gm_pool_path(pool, name, path)) == is_set)
@@ -46,8 +46,8 @@ static enum gm_status mark_set(const struct gm_pool *pool, const char *name, boo
 
 enum gm_status gm_pool_format_remember(const struct gm_pool_results *results, struct gm_error *err)
 {
-    GM_TRY(mark_set(&results->pool->pool, half_mark, results->half, err));
-    return mark_set(&results->pool->pool, merge_mark, results->merge, err);
+    GM_TRY(marker_file_set(&results->pool->pool, half_mark, results->half, err));
+    return marker_file_set(&results->pool->pool, merge_mark, results->merge, err);
 }
 
 void gm_pool_format_recall(struct gm_pool_results *results)
@@ -59,9 +59,9 @@ void gm_pool_format_recall(struct gm_pool_results *results)
 
 /* ---- one job ---- */
 
-static enum gm_status fetch_run(const struct gm_pool_results *results, const char *job,
-                                const char *below, const char *option, bool is_fed,
-                                struct gm_error *err)
+static enum gm_status weights_fetch_to_folder(const struct gm_pool_results *results,
+                                              const char *job, const char *below,
+                                              const char *option, bool is_fed, struct gm_error *err)
 {
     struct gm_private_pool *pool = results->pool;
     char out[GM_PATH_MAX + WORD_CHARS] = "", rewards[GM_PATH_MAX + WORD_CHARS] = "";
@@ -74,7 +74,7 @@ static enum gm_status fetch_run(const struct gm_pool_results *results, const cha
     if (is_fed)
         options[count++] = rewards;
     options[count] = option;
-    GM_TRY(gm_private_pool_status(
+    GM_TRY(gm_private_pool_status_convert(
         pool, gm_job_fetch_call(pool->context, pool->broker, job, options), err));
     (void)json_array_append_new(results->written, gm_text_json(out + sizeof "out"));
     return GM_OK;
@@ -83,16 +83,16 @@ static enum gm_status fetch_run(const struct gm_pool_results *results, const cha
 enum gm_status gm_pool_weights_fetch(const struct gm_pool_results *results, const char *job,
                                      const char *below, const char *option, struct gm_error *err)
 {
-    return fetch_run(results, job, below, option, false, err);
+    return weights_fetch_to_folder(results, job, below, option, false, err);
 }
 
 /* Fetches one step's weights. If the broker no longer has them, this only warns, so that the other
    steps are still fetched. */
-static enum gm_status step_fetch(const struct gm_pool_results *results, const char *job,
-                                 const char *below, const char *option, bool is_fed,
-                                 struct gm_error *err)
+static enum gm_status step_weights_fetch(const struct gm_pool_results *results, const char *job,
+                                         const char *below, const char *option, bool is_fed,
+                                         struct gm_error *err)
 {
-    const enum gm_status status = fetch_run(results, job, below, option, is_fed, err);
+    const enum gm_status status = weights_fetch_to_folder(results, job, below, option, is_fed, err);
     if (status == GM_NOT_FOUND)
         gm_call_log(results->pool->call, GM_LOG_WARN, "%s%s is not written: %s", job, below,
                     err->text);
@@ -108,16 +108,17 @@ static enum gm_status checkpoint_fetch(const struct gm_pool_results *results, co
     char below[WORD_CHARS], option[WORD_CHARS];
     (void)snprintf(below, sizeof below, "/checkpoint-%llu", updates);
     (void)snprintf(option, sizeof option, "step=%llu", step);
-    return step_fetch(results, job, below, option, is_fed, err);
+    return step_weights_fetch(results, job, below, option, is_fed, err);
 }
 
 enum gm_status gm_pool_checkpoints_fetch(const struct gm_pool_results *results, const char *job,
                                          uint64_t save_every, json_t *last, struct gm_error *err)
 {
-    const uint64_t count = save_every != 0 ? count_of(last, "step") / save_every : 0;
-    if (count_of(last, "best_step") != 0) {
-        GM_TRY(step_fetch(results, job, "/best", "best", false, err));
-        (void)json_object_set(last, "best_path", json_object_get(result_of(results), "model"));
+    const uint64_t count = save_every != 0 ? json_count_get(last, "step") / save_every : 0;
+    if (json_count_get(last, "best_step") != 0) {
+        GM_TRY(step_weights_fetch(results, job, "/best", "best", false, err));
+        (void)json_object_set(last, "best_path",
+                              json_object_get(last_call_result_json(results), "model"));
     }
     for (uint64_t i = 0; i < CHECKPOINTS_KEPT && i < count; i++) {
         const uint64_t step = (count - i) * save_every;
@@ -132,10 +133,10 @@ static enum gm_status model_fetch(const struct gm_pool_results *results, const c
                                   bool is_fed, struct gm_error *err)
 {
     enum gm_status status =
-        fetch_run(results, job, "", results->merge ? "merge" : NULL, is_fed, err);
+        weights_fetch_to_folder(results, job, "", results->merge ? "merge" : NULL, is_fed, err);
     if (results->merge && status != GM_OK && status != GM_CANCELLED) {
         const struct gm_error why = *err;
-        status = fetch_run(results, job, "", NULL, is_fed, err);
+        status = weights_fetch_to_folder(results, job, "", NULL, is_fed, err);
         if (status == GM_OK)
             gm_call_log(results->pool->call, GM_LOG_WARN,
                         "%s has only the adapter, because --merge has failed (%s); merge it with: "
@@ -143,7 +144,7 @@ static enum gm_status model_fetch(const struct gm_pool_results *results, const c
                         job, why.text, job, results->half ? " --half" : "");
     }
     if (status == GM_OK)
-        (void)json_object_set_nocheck(results->models, job, result_of(results));
+        (void)json_object_set_nocheck(results->models, job, last_call_result_json(results));
     return status;
 }
 
@@ -153,8 +154,8 @@ static enum gm_status kept_weights_fetch(const struct gm_pool_results *results, 
                                          json_t *kept, bool is_over, struct gm_error *err)
 {
     const bool is_fed = json_is_true(json_object_get(kept, "fed"));
-    const uint64_t step = count_of(kept, "step"), updates = count_of(kept, "updates");
-    const uint64_t every = is_fed ? 0 : count_of(kept, "save_every");
+    const uint64_t step = json_count_get(kept, "step"), updates = json_count_get(kept, "updates");
+    const uint64_t every = is_fed ? 0 : json_count_get(kept, "save_every");
     if (json_is_true(json_object_get(kept, "doubtful"))) {
         gm_call_log(results->pool->call, GM_LOG_WARN,
                     "%s gets no weights now, because some of its steps are in doubt", job);
@@ -180,8 +181,8 @@ static enum gm_status job_fetch(const struct gm_pool_results *results, const cha
     const gradmill_status asked = gm_job_checkpoints_call(pool->context, pool->broker, job);
     if (asked == GRADMILL_NOT_FOUND)
         return GM_OK;
-    GM_TRY(gm_private_pool_status(pool, asked, err));
-    json_t *kept = json_incref(result_of(results));
+    GM_TRY(gm_private_pool_status_convert(pool, asked, err));
+    json_t *kept = json_incref(last_call_result_json(results));
     const enum gm_status status = kept_weights_fetch(results, job, kept, is_over, err);
     json_decref(kept);
     return status;
@@ -234,7 +235,7 @@ bool gm_pool_submissions_move(const char *out, const char *from, const char *to)
     return found;
 }
 
-void gm_pool_submissions_end(const char *out, bool is_sweep)
+void gm_pool_submission_files_retire(const char *out, bool is_sweep)
 {
     (void)gm_pool_submissions_move(out, GM_SUBMISSION_FILE, is_sweep ? GM_SUBMISSION_ENDED : NULL);
 }

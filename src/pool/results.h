@@ -45,7 +45,7 @@ enum gm_status gm_pool_unfinished_fetch(const struct gm_pool_results *results, c
 
 /* Removes submission.txt, which would name a job that no broker has any more. A sweep only renames
    it, since it needs the content to be repeated or extended. */
-void gm_pool_submissions_end(const char *out, bool is_sweep);
+void gm_pool_submission_files_retire(const char *out, bool is_sweep);
 /* Renames the file `from` in `out` and, for a sweep, in each of its subfolders, or removes it if
    `to` is NULL. Returns whether there was one. */
 bool gm_pool_submissions_move(const char *out, const char *from, const char *to);

@@ -67,7 +67,7 @@ void gm_restart_plan(struct gm_restart *restart, uint64_t now_ms)
     restart->due_ms = now_ms + gm_retry_wait_ms(GM_RETRY_WORKER, restart->failures++);
 }
 
-bool gm_restart_helps(int exit_code)
+bool gm_restart_may_fix_exit_code(int exit_code)
 {
     return exit_code != 0 && exit_code != gm_status_exit_code(GM_USAGE) &&
            exit_code != gm_status_exit_code(GM_INVALID) &&

@@ -23,7 +23,7 @@ struct gm_restart {
 void gm_restart_plan(struct gm_restart *restart, uint64_t now_ms);
 /* Returns whether to restart a broker after this exit code. One that was told to stop, or whose
    options, files or key are wrong, is not restarted. */
-bool gm_restart_helps(int exit_code);
+bool gm_restart_may_fix_exit_code(int exit_code);
 
 /* While a host's tunnel is down, the broker extends deadlines as if it were down itself. A host
    could stall every job that way, so each has this allowance. It regains one minute for every four

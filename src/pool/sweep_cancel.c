@@ -55,7 +55,7 @@ static enum gm_status cancelled_job_describe(struct gm_buyer *buyer, struct gm_e
 static const char *job_folder_path(const char *out, json_t *job, char folder[static GM_PATH_MAX])
 {
     folder[0] = '\0';
-    gm_text_append(folder, GM_PATH_MAX, "%s/%s", out, gm_sweep_job_text(job, "name"));
+    gm_text_append(folder, GM_PATH_MAX, "%s/%s", out, gm_sweep_job_field_text(job, "name"));
     return folder;
 }
 
@@ -63,7 +63,7 @@ static const char *job_folder_path(const char *out, json_t *job, char folder[sta
    never submitted. It is marked as cancelled unless it has a final state already. */
 static enum gm_status unknown_job_cancel(struct gm_call *call, json_t *job, struct gm_error *err)
 {
-    const char *state = gm_sweep_job_text(job, "state");
+    const char *state = gm_sweep_job_field_text(job, "state");
     struct gm_error why;
     if (state[0] != '\0' && strcmp(state, "running") != 0)
         return GM_OK;
@@ -82,10 +82,10 @@ static enum gm_status job_end(const struct gm_pool_results *results, const char 
     if (!gm_job_of_folder(folder, (uint8_t[GM_ID_BYTES]){0}))
         return unknown_job_cancel(pool->call, job, err);
     const enum gm_status outcome =
-        gm_private_pool_status(pool,
-                               gm_buyer_run(pool->context, pool->broker, "cancel", NULL, NULL,
-                                            folder, cancelled_job_describe),
-                               &why);
+        gm_private_pool_status_convert(pool,
+                                       gm_buyer_run(pool->context, pool->broker, "cancel", NULL,
+                                                    NULL, folder, cancelled_job_describe),
+                                       &why);
     json_t *end = gradmill_context_result(pool->context)->object;
     if (json_object_get(end, "state") == NULL)
         return outcome == GM_NOT_FOUND ? unknown_job_cancel(pool->call, job, err)
@@ -102,7 +102,7 @@ static enum gm_status job_end(const struct gm_pool_results *results, const char 
         (void)json_object_set_new(job, "fingerprint", json_string("cancelled"));
     const char *state = outcome == GM_UNTRUSTED  ? "doubtful"
                         : outcome == GM_DIVERGED ? "diverged"
-                                                 : gm_sweep_job_text(end, "state");
+                                                 : gm_sweep_job_field_text(end, "state");
     return gm_sweep_job_state_set(pool->call, job, state, outcome != GM_OK ? &why : NULL, err);
 }
 
@@ -131,7 +131,7 @@ static enum gm_status jobs_end(const struct gm_pool_results *results, const char
     GM_TRY(gm_sweep_record_write(out, jobs, err));
     GM_TRY(gm_sweep_compare(out, jobs, &comparison, err));
     gm_sweep_fields_copy(summary, comparison, "jobs page text");
-    lines_log(results->pool->call, gm_sweep_job_text(comparison, "text"));
+    lines_log(results->pool->call, gm_sweep_job_field_text(comparison, "text"));
     json_decref(comparison);
     json_array_foreach(jobs, index, job)
     {

@@ -28,7 +28,7 @@ static bool submitted_inputs_differ(struct gm_call *call, const struct gm_job_so
         gm_provenance_load(folder, "submitted-inputs.json", &then, &ignored) == GM_OK &&
         gm_job_open(source, &job, &ignored) == GM_OK &&
         (job->model.base == NULL || gm_job_base_find(job, &ignored) == GM_OK) &&
-        gm_origin_make(job, call->cancelled, &now, &ignored) == GM_OK &&
+        gm_origin_record_make(job, call->cancelled, &now, &ignored) == GM_OK &&
         !(fields_equal(then, now, "job") && fields_equal(then, now, "inputs"));
     gm_job_free(job);
     json_decref(then);
@@ -41,7 +41,7 @@ static enum gm_status job_check(struct gm_call *call, const struct gm_job_source
 {
     char folder[GM_PATH_MAX] = "";
     struct gm_sweep_source source;
-    gm_text_append(folder, sizeof folder, "%s/%s", out, gm_sweep_job_text(job, "name"));
+    gm_text_append(folder, sizeof folder, "%s/%s", out, gm_sweep_job_field_text(job, "name"));
     if (!gm_pretrained_has(folder, GM_SUBMISSION_FILE))
         return gm_pool_has_model(folder)
                    ? gm_error_set(err, GM_EXISTS, "%s has a model already: name another --out",

@@ -42,10 +42,10 @@ struct run {
 static enum gm_status pool_call_status(struct run *run, gradmill_status status,
                                        struct gm_error *err)
 {
-    return gm_private_pool_status(&run->pool, status, err);
+    return gm_private_pool_status_convert(&run->pool, status, err);
 }
 
-static json_t *result_of(const struct run *run)
+static json_t *last_call_result_json(const struct run *run)
 {
     return gradmill_context_result(run->pool.context)->object;
 }
@@ -104,7 +104,7 @@ static const char *out_folder_conflict(const struct run *run)
                                                            : NULL;
 }
 
-static enum gm_status out_check(struct run *run, struct gm_error *err)
+static enum gm_status out_folder_check(struct run *run, struct gm_error *err)
 {
     GM_TRY(gm_args_required(&run->call->args, "--out", &run->out, err));
     if (snprintf(run->folder, sizeof run->folder, "%s/pool", run->out) >= GM_PATH_MAX / 2)
@@ -148,7 +148,7 @@ static enum gm_status replication_check(const struct run *run, struct gm_error *
 static bool jobs_fit(const struct gm_run_needs *needs, const struct gm_host_devices *devices)
 {
     for (const struct gm_job_needs *job = needs->jobs; job < needs->jobs + needs->count; job++) {
-        if (!job->lacks_base && !gm_job_needs_fit(job, devices))
+        if (!job->lacks_base && !gm_job_needs_fit_devices(job, devices))
             return false;
     }
     return true;
@@ -218,7 +218,7 @@ static enum gm_status hosts_prepare(struct run *run, struct gm_error *err)
                     "each host gets the model through its tunnel (%s), since only the public "
                     "base of an adapter can come from the Hub",
                     gm_host_upload_time(largest->host.tunnel_bytes, time));
-    return gm_hosts_await(pool->hosts, err);
+    return gm_hosts_workers_await(pool->hosts, err);
 }
 
 /* ---- the job ---- */
@@ -234,7 +234,7 @@ static enum gm_status job_submit(struct run *run, struct gm_error *err)
             gm_broker_submit_call(run->pool.context, run->pool.broker, run->job_path, options.list),
             err);
     gm_option_list_fini(&options);
-    const char *warning = json_string_value(json_object_get(result_of(run), "warning"));
+    const char *warning = json_string_value(json_object_get(last_call_result_json(run), "warning"));
     if (warning != NULL && warning[0] != '\0')
         gm_call_log(run->call, GM_LOG_WARN, "%s", warning);
     return status;
@@ -253,13 +253,13 @@ static enum gm_status best_and_checkpoints_fetch(struct run *run, const struct g
 
 /* Fetches the best weights and the checkpoints of a job that has diverged, since a local run leaves
    them too. */
-static enum gm_status diverged_fetch(struct run *run, const struct gm_job_needs *needs,
-                                     const char *job, struct gm_error *err)
+static enum gm_status diverged_job_weights_fetch(struct run *run, const struct gm_job_needs *needs,
+                                                 const char *job, struct gm_error *err)
 {
     GM_TRY(
         pool_call_status(run, gm_job_status_call(run->pool.context, run->pool.broker, job), err));
-    json_t *last =
-        json_pack("{s:O?, s:i}", "step", json_object_get(result_of(run), "step"), "best_step", 1);
+    json_t *last = json_pack("{s:O?, s:i}", "step",
+                             json_object_get(last_call_result_json(run), "step"), "best_step", 1);
     const enum gm_status status = best_and_checkpoints_fetch(run, needs, job, last, err);
     json_decref(last);
     return status;
@@ -303,9 +303,10 @@ static enum gm_status doubtful_steps_recompute(struct run *run, struct gm_error 
 static enum gm_status sweep_job_finish(struct run *run, json_t *job, struct gm_error *err)
 {
     const struct gm_job_needs *needs = run->needs.jobs;
-    const char *state = gm_sweep_job_text(job, "state"), *id = gm_sweep_job_text(job, "job");
+    const char *state = gm_sweep_job_field_text(job, "state"),
+               *id = gm_sweep_job_field_text(job, "job");
     char folder[GM_PATH_MAX];
-    for (; strcmp(needs->name, gm_sweep_job_text(job, "name")) != 0; needs++)
+    for (; strcmp(needs->name, gm_sweep_job_field_text(job, "name")) != 0; needs++)
         assert(needs + 1 < run->needs.jobs + run->needs.count);
     if (id[0] == '\0')
         return GM_OK;
@@ -319,7 +320,8 @@ static enum gm_status sweep_job_finish(struct run *run, json_t *job, struct gm_e
         run->has_ended = false;
     if (gm_pool_has_model(job_folder_path(run, needs, folder)))
         return best_and_checkpoints_fetch(run, needs, folder, job, err);
-    return strcmp(state, "diverged") == 0 ? diverged_fetch(run, needs, folder, err) : GM_OK;
+    return strcmp(state, "diverged") == 0 ? diverged_job_weights_fetch(run, needs, folder, err)
+                                          : GM_OK;
 }
 
 static enum gm_status sweep_finish(struct run *run, const json_t *jobs, enum gm_status status,
@@ -342,7 +344,8 @@ static enum gm_status job_watch(struct run *run, struct gm_error *err)
         run, gm_job_watch_call(run->pool.context, run->pool.broker, run->out), err);
     struct gm_error ignored;
     if (status == GM_DIVERGED)
-        run->has_ended = diverged_fetch(run, run->needs.jobs, run->out, &ignored) == GM_OK;
+        run->has_ended =
+            diverged_job_weights_fetch(run, run->needs.jobs, run->out, &ignored) == GM_OK;
     return status;
 }
 
@@ -357,11 +360,11 @@ static enum gm_status result_get(struct run *run, struct gm_error *err)
     GM_TRY(gm_hosts_bans_check(pool->hosts, pool->context, err));
     GM_TRY(gm_pool_weights_fetch(&run->results, run->out, "", run->results.merge ? "merge" : NULL,
                                  err));
-    json_t *result = result_of(run);
+    json_t *result = last_call_result_json(run);
     GM_TRY(gm_call_result(run->call, json_incref(result), err));
     GM_TRY(best_and_checkpoints_fetch(run, run->needs.jobs, run->out, result, err));
     const gradmill_status status = gm_job_verify_call(pool->context, pool->broker, run->out, NULL);
-    (void)json_object_set(result, "verify", result_of(run));
+    (void)json_object_set(result, "verify", last_call_result_json(run));
     return pool_call_status(run, status, err);
 }
 
@@ -391,7 +394,7 @@ static enum gm_status job_run(struct run *run, struct gm_error *err)
     run->is_foreign = status == GM_EXISTS;
     if (status == GM_OK && !run->is_quote && !run->is_sweep && !run->needs.jobs[0].only_answers)
         return result_get(run, err);
-    json_t *result = result_of(run);
+    json_t *result = last_call_result_json(run);
     if (result != NULL)
         (void)!gm_call_result(run->call, json_incref(result), NULL);
     if (run->is_sweep && !run->is_quote && json_object_get(result, "page") != NULL)
@@ -441,12 +444,12 @@ static void run_end(struct run *run, enum gm_status status, struct gm_error *err
     const enum gm_hosts_end end = pauses || is_foreign ? GM_HOSTS_PAUSE
                                   : goes_on            ? GM_HOSTS_DRAIN
                                                        : GM_HOSTS_DONE;
-    if (gm_private_pool_release(pool, end) && goes_on && !is_foreign)
+    if (gm_private_pool_hosts_release(pool, end) && goes_on && !is_foreign)
         unfinished_weights_write(run);
     pool->is_spent = was_ours && !goes_on && !pauses && !is_foreign;
     gm_private_pool_close(pool, end);
     if ((pool->is_spent && is_used) || (run->is_revived && !gm_train_ssh_run_exists(run->out)))
-        gm_pool_submissions_end(run->out, run->is_sweep);
+        gm_pool_submission_files_retire(run->out, run->is_sweep);
     if (pool->is_spent)
         (void)gm_dir_remove(run->out, NULL);
     if (is_foreign)
@@ -461,7 +464,7 @@ static void run_end(struct run *run, enum gm_status status, struct gm_error *err
                        run->folder, run->out);
 }
 
-static enum gm_status run_do(struct run *run, struct gm_error *err)
+static enum gm_status ssh_training_run(struct run *run, struct gm_error *err)
 {
     const struct gm_args *args = &run->call->args;
     char *scratch = NULL;
@@ -475,7 +478,7 @@ static enum gm_status run_do(struct run *run, struct gm_error *err)
                                             .half = gm_args_has(args, "--half"),
                                             .merge = gm_args_has(args, "--merge")};
     GM_TRY(options_check(args, err));
-    GM_TRY(run->is_quote ? gm_scratch_make(&scratch, err) : out_check(run, err));
+    GM_TRY(run->is_quote ? gm_scratch_make(&scratch, err) : out_folder_check(run, err));
     if (run->is_quote)
         (void)snprintf(run->folder, sizeof run->folder, "%s", scratch);
     const enum gm_status status = job_run(run, err);
@@ -491,7 +494,7 @@ enum gm_status gm_train_over_ssh(struct gm_call *call, const char *job_path, str
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     run->call = call;
     run->job_path = job_path;
-    const enum gm_status status = run_do(run, err);
+    const enum gm_status status = ssh_training_run(run, err);
     gm_mem_free(run);
     return status;
 }

@@ -41,7 +41,8 @@ enum gm_caution gm_caution_throttled(const struct gm_report *report, json_t *sen
     for (uint32_t i = 0; i < report->device_count; i++) {
         char text[GM_THROTTLE_TEXT_SIZE];
         uint64_t reasons;
-        const bool known = gm_conditions_throttle(&report->devices[i].sustained, &reasons);
+        const bool known =
+            gm_conditions_throttle_reasons_get(&report->devices[i].sustained, &reasons);
         answer = caution_combine(answer, known, reasons != 0);
         if (reasons != 0)
             (void)json_array_append_new(sentences, json_sprintf("%s was throttled (%s)",

@@ -193,7 +193,7 @@ struct place {
     size_t given; /* Rows of equal price stay in the order in which they were given. */
 };
 
-static int place_compare(const void *left, const void *right)
+static int row_price_compare(const void *left, const void *right)
 {
     const struct place *a = left, *b = right;
     const double first = price_of(a->row), second = price_of(b->row);
@@ -209,7 +209,7 @@ enum gm_status gm_ranking_sort(struct gm_ranking *ranking)
         return GM_NO_MEMORY;
     for (size_t i = 0; i < count; i++)
         places[i] = (struct place){json_incref(json_array_get(ranking->rows, i)), i};
-    qsort(places, count, sizeof *places, place_compare);
+    qsort(places, count, sizeof *places, row_price_compare);
     int failed = 0;
     for (size_t i = 0; i < count; i++) {
         if (price_of(places[i].row) >= 0)

@@ -19,7 +19,8 @@ static bool path_make(char out[static GM_PATH_MAX], const char *folder, const ch
 
 /* Tries to lock a subfolder that an earlier worker has left. Other users may share the scratch
    disk, so their folders and any symbolic links are skipped. */
-static bool subfolder_adopt(struct gm_worker_cache *cache, const char *parent, const char *name)
+static bool leftover_subfolder_try_lock(struct gm_worker_cache *cache, const char *parent,
+                                        const char *name)
 {
     char path[GM_PATH_MAX];
     struct gm_file_info info;
@@ -48,15 +49,15 @@ static enum gm_status subfolder_make(struct gm_worker_cache *cache, const char *
     return gm_file_lock(path, &cache->lock, err);
 }
 
-static enum gm_status subfolder_take(struct gm_worker_cache *cache, const char *parent,
-                                     struct gm_error *err)
+static enum gm_status subfolder_reuse_or_create(struct gm_worker_cache *cache, const char *parent,
+                                                struct gm_error *err)
 {
     struct gm_names all;
     bool adopted = false;
     GM_TRY(gm_dir_make(parent, 0755, err));
     (void)gm_dir_list(parent, &all, NULL);
     for (size_t i = 0; !adopted && i < all.count; i++)
-        adopted = subfolder_adopt(cache, parent, all.names[i]);
+        adopted = leftover_subfolder_try_lock(cache, parent, all.names[i]);
     gm_names_fini(&all);
     enum gm_status status = adopted ? GM_OK : GM_BUSY;
     while (status == GM_BUSY)
@@ -75,7 +76,7 @@ enum gm_status gm_worker_cache_open(struct gm_worker_cache *cache, const struct 
     }
     if (parent[0] == '\0')
         return gm_error_set(err, GM_USAGE, "--cache is empty, expected a folder");
-    const enum gm_status status = subfolder_take(cache, parent, err);
+    const enum gm_status status = subfolder_reuse_or_create(cache, parent, err);
     cache->is_apart = status == GM_OK;
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "--cache");
 }

@@ -36,8 +36,8 @@ static void *feed_main(void *arg)
         struct gm_earned earned;
         struct gm_error err;
         (void)pthread_mutex_unlock(&feed->lock);
-        const bool answered =
-            gm_market_earned(&feed->market, &feed->market.key.public_key, &earned, &err) == GM_OK;
+        const bool answered = gm_market_earnings_get(&feed->market, &feed->market.key.public_key,
+                                                     &earned, &err) == GM_OK;
         uint64_t price = 0;
         const bool has_price = answered && broker_price_ask(&feed->market, &price);
         (void)pthread_mutex_lock(&feed->lock);
@@ -113,7 +113,8 @@ json_t *gm_earnings_feed_cached_json(struct gm_earnings_feed *feed)
     return feed_json(feed, TERMS_FRESH_MS, false);
 }
 
-bool gm_earnings_feed_terms(struct gm_earnings_feed *feed, uint64_t *price, uint64_t *fee_ppm)
+bool gm_earnings_feed_price_and_fee(struct gm_earnings_feed *feed, uint64_t *price,
+                                    uint64_t *fee_ppm)
 {
     (void)pthread_mutex_lock(&feed->lock);
     const bool known = feed->has_price;

@@ -34,7 +34,8 @@ json_t *gm_earnings_feed_json(struct gm_earnings_feed *feed, bool fresh);
 json_t *gm_earnings_feed_cached_json(struct gm_earnings_feed *feed);
 /* Gets the broker's price and fee, which are refreshed every five minutes. Returns false until the
    broker has reported them. It never waits, and any thread may call it. */
-bool gm_earnings_feed_terms(struct gm_earnings_feed *feed, uint64_t *price, uint64_t *fee_ppm);
+bool gm_earnings_feed_price_and_fee(struct gm_earnings_feed *feed, uint64_t *price,
+                                    uint64_t *fee_ppm);
 void gm_earnings_feed_stop(struct gm_earnings_feed *feed);
 
 #endif

@@ -157,7 +157,7 @@ void gm_energy_price_and_fee_set(struct gm_energy *energy, uint64_t price, uint6
     (void)pthread_mutex_unlock(&energy->lock);
 }
 
-void gm_energy_lease_note(struct gm_energy *energy, uint64_t paid_flops, uint64_t busy_ns)
+void gm_energy_paid_lease_record(struct gm_energy *energy, uint64_t paid_flops, uint64_t busy_ns)
 {
     (void)pthread_mutex_lock(&energy->lock);
     gm_profit_mean_add(&energy->profit.rate, (double)paid_flops, (double)busy_ns * 1e-9,

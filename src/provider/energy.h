@@ -50,7 +50,7 @@ void gm_energy_device_add(struct gm_energy *energy, const char *name,
 void gm_energy_price_and_fee_set(struct gm_energy *energy, uint64_t price, uint64_t fee_ppm);
 /* Records a paid lease (a task assignment) on which the broker has given its verdict. `paid_flops`
    is 0 if the result was not accepted. */
-void gm_energy_lease_note(struct gm_energy *energy, uint64_t paid_flops, uint64_t busy_ns);
+void gm_energy_paid_lease_record(struct gm_energy *energy, uint64_t paid_flops, uint64_t busy_ns);
 
 /* The monitor thread calls this for each device, at least once a second, so it must not block.
    Returns the lowest price at which the device's pay covers its electricity, in the unit of

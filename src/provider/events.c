@@ -59,7 +59,7 @@ bool gm_events_deliver(struct gm_events *events, struct gm_call *call, uint64_t 
     events->queue = NULL;
     (void)pthread_mutex_unlock(&events->lock);
     for (size_t i = 0; i < json_array_size(queue); i++)
-        gm_call_event(call, json_incref(json_array_get(queue, i)));
+        gm_call_event_emit(call, json_incref(json_array_get(queue, i)));
     json_decref(queue);
     return more;
 }

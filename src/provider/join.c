@@ -45,7 +45,8 @@ enum gm_status gm_join_redeem(const char *invitation, struct gm_market *market,
     market->transfer.patience_ms = UINT64_MAX;
     market->transfer.stop = &lending->ending;
     gm_lending_waiting_client_set(lending, market->client);
-    const enum gm_status status = gm_market_redeem(market, invitation, NULL, &member, err);
+    const enum gm_status status =
+        gm_market_invitation_redeem(market, invitation, NULL, &member, err);
     gm_lending_waiting_client_set(lending, NULL);
     return atomic_load(&lending->ending) ? GM_CANCELLED : status;
 }

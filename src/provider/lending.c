@@ -262,5 +262,6 @@ bool gm_lending_has_ended(struct gm_lending *lending)
 void gm_lending_event_send(struct gm_lending *lending, enum gm_limits_event_kind kind,
                            uint64_t for_ms)
 {
-    gm_keeper_tell(lending->keeper, (struct gm_limits_event){.kind = kind, .for_ms = for_ms});
+    gm_keeper_event_apply(lending->keeper,
+                          (struct gm_limits_event){.kind = kind, .for_ms = for_ms});
 }

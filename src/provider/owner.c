@@ -30,7 +30,7 @@ static const char *state_name(const struct gm_limits_order *order)
 
 /* The connection reports its trouble here directly, since a request would fail only after many
    seconds. */
-void gm_owner_connection_note(struct gm_owner *owner, const char *text)
+void gm_owner_connection_error_set(struct gm_owner *owner, const char *text)
 {
     (void)pthread_mutex_lock(&owner->lock);
     (void)snprintf(owner->unreachable, sizeof owner->unreachable, "%s", text);
@@ -41,7 +41,7 @@ enum gm_status gm_owner_exit_status(struct gm_owner *owner, struct gm_error *err
 {
     struct gm_limits_order order;
     enum gm_status status = GM_OK;
-    gm_keeper_order(owner->lending->keeper, &order);
+    gm_keeper_order_get(owner->lending->keeper, &order);
     if (order.preempted)
         return gm_error_set(err, GM_PREEMPTED, "preempted: start the worker again to continue");
     (void)pthread_mutex_lock(&owner->lock);
@@ -134,7 +134,7 @@ static bool all_devices_are_backing_off(struct gm_owner *owner)
     return rested;
 }
 
-static void pause_end_add(json_t *object, uint64_t end_s)
+static void paused_until_field_add(json_t *object, uint64_t end_s)
 {
     if (end_s != 0 && end_s != UINT64_MAX)
         (void)json_object_set_new(object, "paused_until", json_integer((json_int_t)end_s));
@@ -142,23 +142,23 @@ static void pause_end_add(json_t *object, uint64_t end_s)
 
 /* Adds "paused_until" to each device and to the whole worker, whose pause ends when the first
    device's does. */
-static void pause_ends_add(struct gm_keeper *keeper, json_t *view)
+static void paused_until_fields_add(struct gm_keeper *keeper, json_t *view)
 {
     uint64_t first_s = gm_keeper_pause_end_s(keeper, 0);
     json_t *slots = json_object_get(view, "slots");
     for (uint32_t i = 0; i < json_array_size(slots); i++) {
         const uint64_t end_s = gm_keeper_pause_end_s(keeper, i);
-        pause_end_add(json_array_get(slots, i), end_s);
+        paused_until_field_add(json_array_get(slots, i), end_s);
         first_s = gm_u64_min(first_s, end_s);
     }
-    pause_end_add(view, first_s);
+    paused_until_field_add(view, first_s);
 }
 
 /* Returns the name of the worker's state. `order` gets the monitor's current decision, with a
    reason added if it has none. */
 static const char *state_read(struct gm_owner *owner, struct gm_limits_order *order)
 {
-    gm_keeper_order(owner->lending->keeper, order);
+    gm_keeper_order_get(owner->lending->keeper, order);
     if (order->why[0] == '\0' && gm_lending_broker_wait_ms(owner->lending) > 0)
         (void)snprintf(order->why, sizeof order->why,
                        "waits for the broker, to redeem its invitation");
@@ -188,8 +188,8 @@ json_t *gm_owner_status_json(struct gm_owner *owner, bool fresh)
         gm_owner_slots_view(owner, &order, currency), "traffic", traffic_view(owner->lending),
         "earnings", earnings, "trouble", problem_text_json(owner->lending));
     (void)json_object_set_new(view, "warnings", warnings_view(owner, false));
-    pause_ends_add(owner->lending->keeper, view);
-    gm_tally_view_add(&owner->tally, view);
+    paused_until_fields_add(owner->lending->keeper, view);
+    gm_tally_totals_json_add(&owner->tally, view);
     return view;
 }
 
@@ -210,7 +210,7 @@ static json_t *tray_status_json(struct gm_owner *owner)
     struct gm_runner_look look;
     const char *state = state_read(owner, &order);
     json_t *lines = json_array(), *earnings = gm_earnings_feed_cached_json(owner->feed);
-    gm_earnings_rows(earnings, tray_line_add, lines);
+    gm_earnings_rows_emit(earnings, tray_line_add, lines);
     if (json_is_true(json_object_get(earnings, "free")))
         tray_line_add(lines, "earned", "nothing, because this broker's tasks are unpaid");
     json_decref(earnings);
@@ -247,8 +247,8 @@ static void monitor_event_send(struct gm_owner *owner, uint32_t device,
     if (device == ALL_DEVICES)
         gm_lending_event_send(owner->lending, kind, for_ms);
     else
-        gm_keeper_tell_device(owner->lending->keeper, device,
-                              (struct gm_limits_event){kind, for_ms});
+        gm_keeper_device_event_apply(owner->lending->keeper, device,
+                                     (struct gm_limits_event){kind, for_ms});
 }
 
 /* Starts a pause, and saves it in a file. The file holds the Unix time at which the pause ends, or

@@ -45,7 +45,7 @@ void gm_owner_start(struct gm_owner *owner, const char *folder);
 enum gm_status gm_owner_socket_open(struct gm_owner *owner, const char *folder,
                                     struct gm_error *err) GM_MUST_USE;
 /* Records why the broker cannot be reached; `text` is "" once it can. Any thread may call this. */
-void gm_owner_connection_note(struct gm_owner *owner, const char *text);
+void gm_owner_connection_error_set(struct gm_owner *owner, const char *text);
 void gm_owner_devices_set(struct gm_owner *owner, const struct gm_runner_slot *slots,
                           const struct gm_devices *devices, uint32_t first);
 /* Restores the saved pauses of single devices. Call it after gm_lending_runner_attach. */

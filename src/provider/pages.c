@@ -44,8 +44,8 @@ static void page_write(const json_t *view, struct gm_buf *out)
                      json_text_field(slot, "why"));
     }
     gm_buf_print(out, "\n%lld tasks accepted\n", json_integer_field(view, "accepted"));
-    gm_earnings_rows(json_object_get(view, "earnings"), row_print, out);
-    gm_tally_rows(view, row_print, out);
+    gm_earnings_rows_emit(json_object_get(view, "earnings"), row_print, out);
+    gm_tally_table_rows_emit(view, row_print, out);
 }
 
 /* Each Prometheus metric is a field of the worker's JSON status, or of an object in it. Metrics

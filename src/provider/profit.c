@@ -14,7 +14,7 @@ static bool has_expired(const struct gm_profit_mean *mean, uint64_t lasts_s, uin
 
 /* Returns the factor by which older measurements shrink in the moving average when `added_s`
    seconds of new ones arrive. */
-static double older_weight(double older_s, double added_s)
+static double older_samples_decay_factor(double older_s, double added_s)
 {
     if (older_s + added_s <= WINDOW_S)
         return 1;
@@ -25,7 +25,7 @@ void gm_profit_mean_add(struct gm_profit_mean *mean, double amount, double secon
                         uint64_t lasts_s, uint64_t unix_s)
 {
     const double weight =
-        has_expired(mean, lasts_s, unix_s) ? 0 : older_weight(mean->seconds, seconds);
+        has_expired(mean, lasts_s, unix_s) ? 0 : older_samples_decay_factor(mean->seconds, seconds);
     *mean = (struct gm_profit_mean){mean->amount * weight + amount,
                                     mean->seconds * weight + seconds, unix_s};
 }
@@ -48,7 +48,7 @@ static double lease_seconds(const struct gm_profit *profit)
    average, as its tasks do. */
 void gm_profit_time_add(struct gm_profit *profit, uint32_t device, double seconds, bool lent)
 {
-    const double weight = lent ? 1 : older_weight(lease_seconds(profit), seconds);
+    const double weight = lent ? 1 : older_samples_decay_factor(lease_seconds(profit), seconds);
     for (uint32_t i = 0; i < profit->count; i++) {
         profit->devices[i].own_s *= weight;
         profit->devices[i].lent_s *= weight;

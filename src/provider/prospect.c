@@ -40,7 +40,7 @@ static enum gm_status broker_terms_get(struct gm_call *call, struct gm_prospect 
 
 static json_t *pay_json(const struct gm_prospect *prospect, uint64_t flops_per_s)
 {
-    const double hour = gm_prospect_hour_nano(prospect, flops_per_s) / (double)GM_CREDIT_NANO;
+    const double hour = gm_prospect_hourly_pay_nano(prospect, flops_per_s) / (double)GM_CREDIT_NANO;
     return json_pack("{s:I, s:f, s:f}", "flops_per_s", (json_int_t)flops_per_s, "per_hour", hour,
                      "per_day", hour * DAY_HOURS);
 }

@@ -123,15 +123,15 @@ static struct gm_device_info device_info(const struct run *run, uint32_t number)
 
 /* Fills in a device's slot. The benchmark runs only at the first opening, since a reopened device
    is no slower, and measuring again would waste time. */
-static enum gm_status slot_fill(struct run *run, uint32_t number, struct gm_device_notes notes,
-                                struct gm_error *err)
+static enum gm_status device_slot_init(struct run *run, uint32_t number,
+                                       struct gm_device_notes notes, struct gm_error *err)
 {
     struct gm_runner_slot *slot = &run->slots[number];
     const bool is_new = run->devices.devices[number] != NULL && slot->flops_per_s == 0;
     bool lowered;
     if (is_new)
-        GM_TRY(
-            gm_gpu_pinning_try(&run->devices, number, PINNING_TRIED_BYTES, notes, &lowered, err));
+        GM_TRY(gm_gpu_pinned_memory_probe(&run->devices, number, PINNING_TRIED_BYTES, notes,
+                                          &lowered, err));
     const struct gm_device_info info = device_info(run, number);
     slot->device = run->devices.devices[number];
     slot->unopened = run->devices.failures[number];
@@ -182,7 +182,7 @@ static enum gm_status devices_open(struct run *run, struct gm_error *err)
     missing_gpu_warn(run);
     GM_TRY(gm_devices_drop_failed(&run->devices, gm_call_device_notices(run->call), err));
     for (uint32_t i = 0; i < run->devices.count; i++)
-        GM_TRY(slot_fill(run, i, gm_call_device_notes(run->call), err));
+        GM_TRY(device_slot_init(run, i, gm_call_device_notes(run->call), err));
     return GM_OK;
 }
 
@@ -192,7 +192,7 @@ static bool work_allowed_await(const struct run *run)
 {
     for (;; gm_clock_wait_ms(AWAIT_MS)) {
         struct gm_limits_order order;
-        gm_keeper_order(run->worker->lending.keeper, &order);
+        gm_keeper_order_get(run->worker->lending.keeper, &order);
         if (!order.still && order.word <= GM_LIMITS_LAST)
             return true;
         if (order.end)
@@ -231,7 +231,7 @@ static void device_close(void *ctx, uint32_t number, struct gm_runner_slot *slot
     slot->device = run->slots[number].device = NULL;
 }
 
-static void note_log(void *ctx, const char *text)
+static void info_message_log(void *ctx, const char *text)
 {
     gm_log(ctx, GM_LOG_INFO, "%s", text);
 }
@@ -240,12 +240,12 @@ static enum gm_status device_reopen(void *ctx, uint32_t number, struct gm_runner
                                     struct gm_error *err)
 {
     struct run *run = ctx;
-    const struct gm_device_notes notes = {note_log, &run->worker->log};
+    const struct gm_device_notes notes = {info_message_log, &run->worker->log};
     const bool is_new = run->slots[number].flops_per_s == 0;
     gm_guest_enter(is_cpu(run, number) ? slot->guest : &run->reopening);
     enum gm_status status = gm_devices_reopen(&run->devices, number, err);
     if (status == GM_OK)
-        status = slot_fill(run, number, notes, err);
+        status = device_slot_init(run, number, notes, err);
     gm_guest_enter(slot->guest);
     if (status == GM_OK) {
         *slot = run->slots[number];
@@ -378,7 +378,7 @@ static enum gm_status worker_run(struct run *run, struct gm_error *err)
 static const char *exit_reason(const struct run *run)
 {
     struct gm_limits_order order;
-    gm_keeper_order(run->worker->lending.keeper, &order);
+    gm_keeper_order_get(run->worker->lending.keeper, &order);
     if (run->status != GM_OK && run->status != GM_PREEMPTED)
         return run->err->text;
     return order.end_why != NULL ? order.end_why : "it was stopped";
@@ -416,7 +416,7 @@ static enum gm_status thread_start_and_events_deliver(struct run *run, struct gm
     gradmill_worker *worker = run->worker;
     pthread_t thread;
     uint64_t told_ns = 0;
-    gm_call_event(run->call, json_pack("{s:s}", "event", "started"));
+    gm_call_event_emit(run->call, json_pack("{s:s}", "event", "started"));
     if (pthread_create(&thread, NULL, work_main, run) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
     while (gm_events_deliver(&worker->events, run->call, ALIVE_MS)) {
@@ -424,7 +424,7 @@ static enum gm_status thread_start_and_events_deliver(struct run *run, struct gm
         if ((alive_ns - told_ns) / 1000000 < ALIVE_MS / 2)
             continue;
         told_ns = alive_ns;
-        gm_call_event(run->call, json_pack("{s:s}", "event", "alive"));
+        gm_call_event_emit(run->call, json_pack("{s:s}", "event", "alive"));
     }
     (void)pthread_join(thread, NULL);
     GM_TRY(gm_call_result(run->call, totals_json(worker), err));

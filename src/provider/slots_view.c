@@ -51,7 +51,7 @@ static json_t *idle_reason_json(struct gm_owner *owner, const char *hindrance)
 }
 
 /* If the slot runs a DiLoCo replica, this adds its round and its number, both counted from 1. */
-static json_t *replica_add(json_t *slot, struct gm_diloco_run run)
+static json_t *replica_json_fields_add(json_t *slot, struct gm_diloco_run run)
 {
     if (run.task.kind == GM_TASK_GRADIENT) {
         (void)json_object_set_new(slot, "round", json_integer((json_int_t)run.task.step + 1));
@@ -61,7 +61,7 @@ static json_t *replica_add(json_t *slot, struct gm_diloco_run run)
     return slot;
 }
 
-static void segment_add(json_t *slot, const struct gm_worker_running *segment)
+static void segment_json_field_add(json_t *slot, const struct gm_worker_running *segment)
 {
     static const char *const kinds[] = {[GM_SEGMENT_TRAIN] = "segment",
                                         [GM_SEGMENT_REPLAY] = "second run",
@@ -133,7 +133,7 @@ json_t *gm_owner_slots_view(struct gm_owner *owner, const struct gm_limits_order
         const bool runs =
             look.phases[i] == GM_WORKER_RUNNING || look.phases[i] == GM_WORKER_ANSWERING;
         struct gm_limits_order own;
-        gm_keeper_device_order(owner->lending->keeper, i, &own);
+        gm_keeper_device_order_get(owner->lending->keeper, i, &own);
         const char *does = look.hung[i]        ? "hangs"
                            : runs && own.still ? "stands still"
                                                : phase_text(look.phases[i]);
@@ -152,13 +152,13 @@ json_t *gm_owner_slots_view(struct gm_owner *owner, const struct gm_limits_order
             (json_int_t)gm_u64_max(owner->slots[i].flops_per_s, look.flops_per_s[i]),
             "segment_steps", (json_int_t)look.steps[i], "why", why, "activity",
             gm_activity_name(look.activities[i]));
-        segment_add(slot, &look.segments[i]);
+        segment_json_field_add(slot, &look.segments[i]);
         sensors_add(slot, gm_keeper_device_read(owner->lending->keeper, i));
         state_add(slot, owner, &look, i, condition.word);
         if (owner->lending->energy != NULL)
             (void)json_object_set_new(slot, "energy",
                                       gm_energy_device_json(owner->lending->energy, i, currency));
-        (void)json_array_append_new(slots, replica_add(slot, look.runs[i]));
+        (void)json_array_append_new(slots, replica_json_fields_add(slot, look.runs[i]));
     }
     return slots;
 }
@@ -179,7 +179,7 @@ json_t *gm_owner_slots_warnings(struct gm_owner *owner, bool with_closed)
     for (uint32_t i = 0; has_slots && i < owner->slot_count; i++) {
         const char *name = owner->slots[i].name;
         struct gm_limits_order own;
-        gm_keeper_device_order(owner->lending->keeper, i, &own);
+        gm_keeper_device_order_get(owner->lending->keeper, i, &own);
         const struct gm_condition condition = gm_device_condition_find(&own, &look, i);
         if (condition.word[0] != '\0')
             warning_add(warnings, name, condition.why);

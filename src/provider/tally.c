@@ -66,7 +66,7 @@ static const char *lease_name(char out[static LEASE_NAME_SIZE], const uint8_t *l
     return out;
 }
 
-static void lease_note(struct gm_tally *tally, struct gm_bytes token)
+static void lease_token_record(struct gm_tally *tally, struct gm_bytes token)
 {
     /* A lease without a job is a benchmark (a proof of capacity), and does not count as work. */
     static const uint8_t no_job[GM_TOKEN_ID_BYTES];
@@ -86,7 +86,7 @@ static void lease_note(struct gm_tally *tally, struct gm_bytes token)
 /* Records a result from the worker's attestation. A result that an earlier process left uncounted
    is not marked as metered, since its energy is unknown: that process was an older version, or was
    killed before it had saved the energy. */
-static void result_note(struct gm_tally *tally, struct gm_bytes token)
+static void result_token_record(struct gm_tally *tally, struct gm_bytes token)
 {
     char name[LEASE_NAME_SIZE];
     struct gm_attestation said;
@@ -102,7 +102,7 @@ static void result_note(struct gm_tally *tally, struct gm_bytes token)
 
 /* Counts a verdict and removes its lease from the open ones, so that a repeated verdict does not
    count twice. */
-static void verdict_note(struct gm_tally *tally, struct gm_bytes token)
+static void verdict_token_record(struct gm_tally *tally, struct gm_bytes token)
 {
     char name[LEASE_NAME_SIZE];
     struct gm_verdict_token verdict;
@@ -123,7 +123,8 @@ static void verdict_note(struct gm_tally *tally, struct gm_bytes token)
     if (json_count_get(open, "metered") != 0) {
         tally->counts[GM_TALLY_METERED] += nano;
         if (price != 0 && tally->lending->energy != NULL)
-            gm_energy_lease_note(tally->lending->energy, flops, json_count_get(open, "busy_ns"));
+            gm_energy_paid_lease_record(tally->lending->energy, flops,
+                                        json_count_get(open, "busy_ns"));
     }
     (void)json_object_del(state_object(tally, "open"), name);
 }
@@ -198,11 +199,11 @@ static size_t tokens_count(struct gm_tally *tally, struct gm_bytes bytes)
         used += token.size_bytes;
         const enum gm_token_kind kind = gm_token_kind_of(token);
         if (kind == GM_TOKEN_LEASE)
-            lease_note(tally, token);
+            lease_token_record(tally, token);
         else if (kind == GM_TOKEN_ATTESTATION)
-            result_note(tally, token);
+            result_token_record(tally, token);
         else if (kind == GM_TOKEN_VERDICT)
-            verdict_note(tally, token);
+            verdict_token_record(tally, token);
     }
 }
 
@@ -329,7 +330,7 @@ static void state_save(const struct gm_tally *tally, char *text, char **saved)
 /* The runner asks for the verdicts of the leases listed in receipts/unsettled, but writes that file
    only when it exits. This adds the results that a killed worker had submitted, and those whose
    verdict a worker has stopped asking for. */
-static void unsettled_restore(struct gm_tally *tally)
+static void unsettled_leases_restore(struct gm_tally *tally)
 {
     char path[GM_PATH_MAX];
     uint8_t lease[GM_TOKEN_ID_BYTES];
@@ -367,7 +368,8 @@ static void *tally_main(void *arg)
     for (bool closing = false, behind = true; !closing;) {
         struct timespec until;
         uint64_t price, fee_ppm;
-        if (tally->lending->energy != NULL && gm_earnings_feed_terms(tally->feed, &price, &fee_ppm))
+        if (tally->lending->energy != NULL &&
+            gm_earnings_feed_price_and_fee(tally->feed, &price, &fee_ppm))
             gm_energy_price_and_fee_set(tally->lending->energy, price, fee_ppm);
         gm_clock_deadline(&until, behind ? BEHIND_MS : LOOK_MS);
         (void)pthread_mutex_lock(&tally->lock);
@@ -389,7 +391,7 @@ void gm_tally_start(struct gm_tally *tally)
 {
     tally->start_s = gm_clock_unix_s();
     state_load(tally);
-    unsettled_restore(tally);
+    unsettled_leases_restore(tally);
     tally->started = gm_clock_locks_init(&tally->lock, &tally->wake) &&
                      pthread_create(&tally->thread, NULL, tally_main, tally) == 0;
     if (tally->started)
@@ -417,7 +419,7 @@ void gm_tally_stop(struct gm_tally *tally)
 
 /* ---- status reports ---- */
 
-void gm_tally_view_add(struct gm_tally *tally, json_t *view)
+void gm_tally_totals_json_add(struct gm_tally *tally, json_t *view)
 {
     if (!tally->started)
         return;
@@ -455,8 +457,8 @@ static const char *money_text(char out[static GM_MONEY_CHARS + 1], const json_t 
     return out;
 }
 
-void gm_tally_rows(const json_t *view, void (*row)(void *ctx, const char *name, const char *text),
-                   void *ctx)
+void gm_tally_table_rows_emit(const json_t *view,
+                              void (*row)(void *ctx, const char *name, const char *text), void *ctx)
 {
     char text[ROW_SIZE], a[GM_MONEY_CHARS + 1], b[GM_MONEY_CHARS + 1];
     char when[GM_TEXT_TIME_CHARS], time[GM_TEXT_SIZE_CHARS];

@@ -55,13 +55,14 @@ struct gm_tally {
 void gm_tally_start(struct gm_tally *tally);
 /* Adds the objects "machine" and, with --power-price, "energy" to the status that `gradmill top`
    shows. Any thread may call this, also after gm_tally_stop. */
-void gm_tally_view_add(struct gm_tally *tally, json_t *view);
+void gm_tally_totals_json_add(struct gm_tally *tally, json_t *view);
 /* Updates and saves the counts one last time. It does nothing if the tally is not running. */
 void gm_tally_stop(struct gm_tally *tally);
 
 /* Formats the objects "machine" and "energy" of `view` for people, and calls `row` with a short
    name and a text for each line. */
-void gm_tally_rows(const json_t *view, void (*row)(void *ctx, const char *name, const char *text),
-                   void *ctx);
+void gm_tally_table_rows_emit(const json_t *view,
+                              void (*row)(void *ctx, const char *name, const char *text),
+                              void *ctx);
 
 #endif

@@ -109,7 +109,8 @@ static void disk_quota_choose(gradmill_worker *worker, const char *dir)
 {
     struct gm_disk disk;
     char text[GM_TEXT_SIZE_CHARS];
-    const uint64_t free_bytes = gm_path_disk(dir, &disk, NULL) == GM_OK ? disk.available_bytes : 0;
+    const uint64_t free_bytes =
+        gm_path_disk_space(dir, &disk, NULL) == GM_OK ? disk.available_bytes : 0;
     const uint64_t quota_bytes = gm_u64_max(
         UINT64_C(4) << 30, (free_bytes + gm_blob_store_used_bytes(worker->config.store)) / 4);
     gm_blob_store_quota_set(worker->config.store, quota_bytes);
@@ -142,7 +143,7 @@ static enum gm_status folders_open(gradmill_worker *worker, struct gm_error *err
     if (automatic)
         disk_quota_choose(worker, worker->cache.folder);
     GM_TRY(gm_site_open(dir, &worker->config.site, err));
-    gm_site_warn(worker->config.site, dir, &worker->log);
+    gm_site_old_secagg_warn(worker->config.site, dir, &worker->log);
     return GM_OK;
 }
 
@@ -152,9 +153,9 @@ static void warning_log(void *ctx, const char *text)
     gm_log(&worker->log, GM_LOG_WARN, "%s", text);
 }
 
-static void unreachable_note(void *ctx, const char *text)
+static void connection_error_record(void *ctx, const char *text)
 {
-    gm_owner_connection_note(&((gradmill_worker *)ctx)->owner, text);
+    gm_owner_connection_error_set(&((gradmill_worker *)ctx)->owner, text);
 }
 
 static enum gm_status broker_connect(gradmill_worker *worker, struct gm_error *err)
@@ -169,9 +170,9 @@ static enum gm_status broker_connect(gradmill_worker *worker, struct gm_error *e
         gm_log(&worker->log, GM_LOG_INFO,
                "without --key, earnings go to the key %s/worker.key: back it up",
                gm_args_value(&worker->args, "--dir"));
-    worker->keys = gm_market_of(&worker->settings);
+    worker->keys = gm_market_from_settings(&worker->settings);
     worker->keys.tell = warning_log;
-    worker->keys.unreachable = unreachable_note;
+    worker->keys.unreachable = connection_error_record;
     worker->keys.tell_ctx = worker;
     worker->keys.upload_bytes_per_s = worker->lending.caps.upload_bytes_per_s;
     worker->keys.download_bytes_per_s = worker->lending.caps.download_bytes_per_s;
@@ -214,8 +215,8 @@ static enum gm_status owner_controls_open(gradmill_worker *worker, struct gm_err
     return gm_worker_pages_open(&worker->pages, &worker->args, &worker->owner, err);
 }
 
-static enum gm_status parts_open(gradmill_worker *worker, struct gm_call *call,
-                                 struct gm_error *err)
+static enum gm_status worker_subsystems_open(gradmill_worker *worker, struct gm_call *call,
+                                             struct gm_error *err)
 {
     char hex[GM_KEY_HEX_SIZE];
     GM_TRY(args_copy(worker, &call->args, err));
@@ -254,7 +255,7 @@ enum gm_status gm_provider_open(struct gm_call *call, void *ctx, struct gm_error
                                   .said = worker->said,
                                   .take = gm_events_log,
                                   .take_ctx = &worker->events};
-    const enum gm_status status = parts_open(worker, call, err);
+    const enum gm_status status = worker_subsystems_open(worker, call, err);
     (void)gm_events_deliver(&worker->events, call, 0);
     if (status == GM_OK)
         *opening->out = worker;

@@ -73,7 +73,7 @@ static uint64_t memory_budget_bytes(const struct gm_decoding *config)
 }
 
 /* Returns the ideal shape, whose KV cache is so large that no answer ever waits for room in it. */
-static struct gm_decode_shape shape_wanted(const struct decoder *d)
+static struct gm_decode_shape ideal_decode_shape(const struct decoder *d)
 {
     const struct gm_decoding *config = d->config;
     struct gm_decode_shape shape = {.profile = config->profile};
@@ -94,7 +94,7 @@ static struct gm_decode_shape shape_wanted(const struct decoder *d)
 static enum gm_status shape_choose(struct decoder *d, struct gm_error *err)
 {
     const struct gm_decoding *config = d->config;
-    const struct gm_decode_shape wanted = shape_wanted(d);
+    const struct gm_decode_shape wanted = ideal_decode_shape(d);
     struct gm_decode_shape *shape = &d->device->shape;
     if (shape->keys < wanted.keys) {
         gm_decode_device_clear(d->device);
@@ -123,7 +123,7 @@ static bool shape_shrink(struct gm_decode_shape *shape, uint32_t keys)
 
 /* Prepares the device, and retries with smaller shapes if it cannot allocate the memory that was
    planned. */
-static enum gm_status device_begin(struct decoder *d, struct gm_error *err)
+static enum gm_status device_prepare_with_retries(struct decoder *d, struct gm_error *err)
 {
     const struct gm_decoding *config = d->config;
     struct gm_decode_shape *shape = &d->device->shape;
@@ -135,7 +135,7 @@ static enum gm_status device_begin(struct decoder *d, struct gm_error *err)
             return status;
         if (first && config->make_room != NULL && config->make_room(config->room_ctx))
             continue;
-        if (!shape_shrink(shape, shape_wanted(d).keys))
+        if (!shape_shrink(shape, ideal_decode_shape(d).keys))
             return gm_error_at(err, status,
                                "an answer that ends at token %u does not fit the device",
                                shape->keys + 1);
@@ -147,7 +147,7 @@ static enum gm_status device_begin(struct decoder *d, struct gm_error *err)
 /* ---- slots ---- */
 
 /* Starts the next answer in a free slot. Returns false if the KV cache has no room for it now. */
-static bool slot_begin(struct decoder *d, struct slot *slot)
+static bool slot_next_answer_start(struct decoder *d, struct slot *slot)
 {
     const struct gm_decode_request *request = d->next;
     const bool first = d->begun == 0;
@@ -301,14 +301,14 @@ static enum gm_status recurrent_prompt_prefill(struct decoder *d, struct slot *s
         const uint32_t left = slot->shared.count - slot->filled;
         const uint32_t count =
             left % unit != 0 ? left % unit : gm_decode_prefill_count(d->device, left);
-        for (d->batch.count = 0; d->batch.count + count < gm_decode_batch_rows(count);)
+        for (d->batch.count = 0; d->batch.count + count < gm_decode_padded_batch_rows(count);)
             gm_decode_row_pad(&d->batch, d->batch.count++);
         assert(d->batch.count == 0 || slot->filled == 0);
         for (uint32_t i = 0; i < count; i++)
             row_add(&d->batch, slot, slot->filled++);
         GM_TRY(batch_run(d, false, err));
     }
-    return gm_decode_state_fork(d->device, (uint32_t)(slot - d->slots), err);
+    return gm_decode_prefill_state_copy_to_row(d->device, (uint32_t)(slot - d->slots), err);
 }
 
 /* Feeds a reply into a saved recurrent state. Padding would change the state, so the batch sizes
@@ -325,11 +325,11 @@ static enum gm_status recurrent_reply_prefill(struct decoder *d, struct slot *sl
             row_add(&d->batch, slot, slot->filled++);
         GM_TRY(batch_run(d, false, err));
     }
-    return gm_decode_state_fork(d->device, (uint32_t)(slot - d->slots), err);
+    return gm_decode_prefill_state_copy_to_row(d->device, (uint32_t)(slot - d->slots), err);
 }
 
-static enum gm_status reply_take(struct decoder *d, struct slot *slot, const struct gm_turn *turn,
-                                 struct gm_error *err)
+static enum gm_status turn_reply_tokens_append(struct decoder *d, struct slot *slot,
+                                               const struct gm_turn *turn, struct gm_error *err)
 {
     slot->waits = false;
     for (uint32_t i = 0; i < turn->reply_count; i++)
@@ -362,7 +362,7 @@ static enum gm_status replies_get(struct decoder *d, struct gm_error *err)
     if (keeps_prompt)
         GM_TRY(recurrent_state_save(d, false, 0, &d->prompt_state, err));
     for (uint32_t i = 0; i < count; i++)
-        GM_TRY(reply_take(d, waiting[i], &turns[i], err));
+        GM_TRY(turn_reply_tokens_append(d, waiting[i], &turns[i], err));
     return keeps_prompt ? gm_decode_state_load(d->device, d->prompt_state, err) : GM_OK;
 }
 
@@ -402,7 +402,7 @@ static enum gm_status answers_make(struct decoder *d, struct gm_error *err)
         for (uint32_t i = 0; i < slot_count && d->next < d->end; i++) {
             if (d->slots[i].request != NULL)
                 continue;
-            if (!slot_begin(d, &d->slots[i]))
+            if (!slot_next_answer_start(d, &d->slots[i]))
                 break;
             if (d->recurrent)
                 GM_TRY(recurrent_prompt_prefill(d, &d->slots[i], err));
@@ -433,7 +433,7 @@ enum gm_status gm_decode(const struct gm_decoding *decoding,
     struct gm_workspace workspace = {.device = decoding->device};
     struct gm_decode_device own = {.workspace = &workspace};
     d->device = decoding->kept != NULL ? decoding->kept : &own;
-    enum gm_status status = device_begin(d, err);
+    enum gm_status status = device_prepare_with_retries(d, err);
     if (status == GM_OK)
         status = answers_make(d, err);
     gm_decode_device_clear(&own);

@@ -21,7 +21,7 @@ static uint32_t batch_size_index(uint32_t count)
     return size;
 }
 
-uint32_t gm_decode_batch_rows(uint32_t count)
+uint32_t gm_decode_padded_batch_rows(uint32_t count)
 {
     return SIZES[batch_size_index(count)];
 }
@@ -33,7 +33,7 @@ static uint32_t rows_max(const struct gm_decode_shape *shape, bool samples)
     uint32_t rows = shape->prefill_rows_max != 0 ? shape->prefill_rows_max : GM_DECODE_ROWS_MAX;
     while (rows > 16 && (rows > shape->cache_rows || (uint64_t)rows * shape->keys > SCORES_MAX))
         rows /= 2;
-    return samples ? gm_decode_batch_rows(shape->rows) : rows;
+    return samples ? gm_decode_padded_batch_rows(shape->rows) : rows;
 }
 
 bool gm_decode_prefill_halve(struct gm_decode_shape *shape)
@@ -249,7 +249,7 @@ static uint32_t cache_output_count(const struct gm_decode_device *d)
     return d->model->kept_count + state_count(d) / 2;
 }
 
-static void evict(void *ctx)
+static void workspace_buffers_evict(void *ctx)
 {
     struct gm_decode_device *d = ctx;
     runs_release(d);
@@ -263,8 +263,9 @@ static void evict(void *ctx)
     gm_workspace_leave(&d->user);
 }
 
-static enum gm_status view_add(struct gm_decode_device *d, uint64_t *at_bytes, uint64_t size_bytes,
-                               struct gm_buffer **out, struct gm_error *err)
+static enum gm_status workspace_view_allocate(struct gm_decode_device *d, uint64_t *at_bytes,
+                                              uint64_t size_bytes, struct gm_buffer **out,
+                                              struct gm_error *err)
 {
     GM_TRY(device_ops(d)->view_new(d->workspace->buffer, *at_bytes, size_bytes, out, err));
     d->views[d->view_count++] = *out;
@@ -293,24 +294,26 @@ static enum gm_status buffers_make(struct gm_decode_device *d, bool samples, uin
         const uint64_t cache_bytes =
             d->shape.cache_rows * cache_row_bytes(model, d->shape.profile, layer);
         if (cache_bytes > 0 && !samples)
-            GM_TRY(view_add(d, at_bytes, cache_bytes, out, err));
+            GM_TRY(workspace_view_allocate(d, at_bytes, cache_bytes, out, err));
         out += !model->stateful[layer];
         for (int part = 0; model->stateful[layer] && part < 2; part++) {
-            GM_TRY(view_add(d, at_bytes, state_bytes(model, &d->shape, samples, part), in++, err));
-            GM_TRY(view_add(d, at_bytes, state_bytes(model, &d->shape, samples, part), out++, err));
+            GM_TRY(workspace_view_allocate(
+                d, at_bytes, state_bytes(model, &d->shape, samples, part), in++, err));
+            GM_TRY(workspace_view_allocate(
+                d, at_bytes, state_bytes(model, &d->shape, samples, part), out++, err));
         }
     }
     return GM_OK;
 }
 
-static enum gm_status workspace_enter(struct gm_decode_device *d, struct gm_error *err)
+static enum gm_status workspace_reserve_and_join(struct gm_decode_device *d, struct gm_error *err)
 {
     for (int samples = 0; samples < 2; samples++)
         GM_TRY(run_plan(d, samples, rows_max(&d->shape, samples), err));
     uint64_t at_bytes = arena_bytes(d);
     GM_TRY(gm_workspace_reserve(d->workspace,
                                 at_bytes + cache_and_states_bytes(d->model, &d->shape), err));
-    gm_workspace_join(d->workspace, &d->user, evict, d);
+    gm_workspace_join(d->workspace, &d->user, workspace_buffers_evict, d);
     for (int samples = 0; samples < 2; samples++) {
         GM_TRY(buffers_make(d, samples, &at_bytes, err));
         GM_TRY(run_prepare(d, samples, rows_max(&d->shape, samples), err));
@@ -318,7 +321,8 @@ static enum gm_status workspace_enter(struct gm_decode_device *d, struct gm_erro
     return GM_OK;
 }
 
-enum gm_status gm_decode_state_fork(struct gm_decode_device *d, uint32_t row, struct gm_error *err)
+enum gm_status gm_decode_prefill_state_copy_to_row(struct gm_decode_device *d, uint32_t row,
+                                                   struct gm_error *err)
 {
     for (uint32_t i = 0, count = state_count(d); i < count; i++) {
         struct gm_buffer *state = state_buffers(d, false)[i];
@@ -373,7 +377,7 @@ static enum gm_status states_clear(struct gm_decode_device *d, struct gm_error *
         GM_TRY(status);
     }
     for (uint32_t row = 0; row < rows_max(&d->shape, true); row++)
-        GM_TRY(gm_decode_state_fork(d, row, err));
+        GM_TRY(gm_decode_prefill_state_copy_to_row(d, row, err));
     return GM_OK;
 }
 
@@ -381,9 +385,10 @@ enum gm_status gm_decode_device_begin(struct gm_decode_device *d, struct gm_buff
                                       struct gm_error *err)
 {
     assert(d->shape.rows >= 1 && d->shape.rows <= GM_DECODE_SLOTS_MAX);
-    const enum gm_status status = d->user.workspace != NULL ? GM_OK : workspace_enter(d, err);
+    const enum gm_status status =
+        d->user.workspace != NULL ? GM_OK : workspace_reserve_and_join(d, err);
     if (status != GM_OK) {
-        evict(d);
+        workspace_buffers_evict(d);
         return status;
     }
     for (int samples = 0; samples < 2; samples++)
@@ -395,7 +400,7 @@ enum gm_status gm_decode_device_begin(struct gm_decode_device *d, struct gm_buff
 void gm_decode_device_clear(struct gm_decode_device *d)
 {
     if (d->user.workspace != NULL)
-        evict(d);
+        workspace_buffers_evict(d);
     for (int i = 0; i < 2 * GM_DECODE_SIZES; i++) {
         gm_exec_free(d->runs[i % 2][i / 2].exec);
         gm_program_free(d->runs[i % 2][i / 2].program);
@@ -461,7 +466,7 @@ static void states_swap(struct gm_decode_device *d, bool samples)
 enum gm_status gm_decode_batch_run(struct gm_decode_device *d, struct gm_decode_batch *batch,
                                    bool samples, struct gm_error *err)
 {
-    const uint32_t rows = gm_decode_batch_rows(batch->count);
+    const uint32_t rows = gm_decode_padded_batch_rows(batch->count);
     const struct gm_decode_run *run = &d->runs[samples][batch_size_index(rows)];
     for (uint32_t i = batch->count; i < rows; i++)
         gm_decode_row_pad(batch, i);

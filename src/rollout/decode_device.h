@@ -81,10 +81,10 @@ void gm_decode_row_pad(struct gm_decode_batch *batch, uint32_t row);
    padding. */
 uint32_t gm_decode_prefill_count(const struct gm_decode_device *d, uint64_t count);
 /* Rounds `count` up to the next batch size for which there is a program. */
-uint32_t gm_decode_batch_rows(uint32_t count);
+uint32_t gm_decode_padded_batch_rows(uint32_t count);
 /* Copies the recurrent state that the last prefill has left into one row of the sampling batch. */
-enum gm_status gm_decode_state_fork(struct gm_decode_device *d, uint32_t row,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_decode_prefill_state_copy_to_row(struct gm_decode_device *d, uint32_t row,
+                                                   struct gm_error *err) GM_MUST_USE;
 /* Returns the size of one sequence's recurrent state. */
 uint64_t gm_decode_state_size_bytes(const struct gm_decode_device *d);
 /* Copies the recurrent state of a row of the sampling batch, or of the prefill's row 0, to the

@@ -31,8 +31,8 @@ static void cache_output_add(struct gm_builder *builder, uint32_t layer, int par
     gm_builder_output(builder, name, value);
 }
 
-static void results_output(const struct gm_decode_shape *shape, struct gm_builder *builder,
-                           gm_value logits, gm_value draws)
+static void sampling_outputs_build(const struct gm_decode_shape *shape, struct gm_builder *builder,
+                                   gm_value logits, gm_value draws)
 {
     const uint64_t attrs[] = {shape->seed, gm_attr_from_f32(shape->temperature)};
     const gm_value tokens =
@@ -79,7 +79,7 @@ static void program_build(const struct gm_model *model, const struct gm_decode_s
             cache_output_add(builder, layer, 1, now[layer].v);
     }
     if (shape->samples)
-        results_output(shape, builder, logits, in[GM_DECODE_DRAWS]);
+        sampling_outputs_build(shape, builder, logits, in[GM_DECODE_DRAWS]);
 }
 
 enum gm_status gm_decode_program(const struct gm_model *model, const struct gm_decode_shape *shape,

@@ -30,8 +30,8 @@ static enum gm_status turn_read(struct gm_episodes *all, const struct gm_answer 
 }
 
 /* Only one device's thread uses this episode, so no lock is needed. */
-static enum gm_status turn_ended(void *ctx, const struct gm_answer *answer, bool *waits,
-                                 struct gm_error *err)
+static enum gm_status turn_end_handle(void *ctx, const struct gm_answer *answer, bool *waits,
+                                      struct gm_error *err)
 {
     struct gm_episodes *all = ctx;
     struct gm_episode *episode = episode_of(all, answer->number);
@@ -88,8 +88,8 @@ static json_t *result_truncate(struct gm_bytes text, uint64_t limit_bytes)
 
 /* Records a tool's result, and returns its content. If a replayed record lacks the result, it is
    taken as empty, and the episode then differs from the record. */
-static json_t *result_note(const struct gm_episodes *all, struct gm_episode *episode,
-                           const json_t *given)
+static json_t *tool_result_record(const struct gm_episodes *all, struct gm_episode *episode,
+                                  const json_t *given)
 {
     const struct gm_bytes text = gm_json_bytes(json_object_get(given, "content"));
     const bool failed = json_is_true(json_object_get(given, "failed"));
@@ -110,10 +110,11 @@ static json_t *message_make(const struct gm_episodes *all, struct gm_episode *ep
     json_t *name = gm_tool_name(call), *content;
     episode->call_count++;
     if (is_runnable(all, call)) {
-        content = result_note(all, episode,
-                              all->run != NULL ? json_array_get(results, (*taken)++)
-                                               : json_array_get(episode->recorded,
-                                                                json_array_size(episode->results)));
+        content = tool_result_record(
+            all, episode,
+            all->run != NULL
+                ? json_array_get(results, (*taken)++)
+                : json_array_get(episode->recorded, json_array_size(episode->results)));
     } else {
         episode->failure_count++;
         content = name != NULL
@@ -131,7 +132,8 @@ static enum gm_status reply_tokenize(struct gm_episodes *all, struct gm_turn *tu
     json_t *variables;
     enum gm_status status = gm_toolset_variables(all->toolset, episode->record, &variables, err);
     if (status == GM_OK)
-        status = gm_tool_chat_reply(all->toolset->chat, variables, messages, &episode->reply, err);
+        status = gm_tool_chat_results_encode(all->toolset->chat, variables, messages,
+                                             &episode->reply, err);
     json_decref(variables);
     GM_TRY(status);
     uint32_t *tokens = (uint32_t *)(void *)episode->reply.data;
@@ -147,8 +149,9 @@ static enum gm_status reply_tokenize(struct gm_episodes *all, struct gm_turn *tu
     return json_array_extend(episode->messages, messages) == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-static enum gm_status turn_answer(struct gm_episodes *all, struct gm_turn *turn,
-                                  const json_t *results, size_t *taken, struct gm_error *err)
+static enum gm_status turn_tool_reply_make(struct gm_episodes *all, struct gm_turn *turn,
+                                           const json_t *results, size_t *taken,
+                                           struct gm_error *err)
 {
     struct gm_episode *episode = episode_of(all, turn->number);
     json_t *messages = json_array(), *call;
@@ -162,14 +165,14 @@ static enum gm_status turn_answer(struct gm_episodes *all, struct gm_turn *turn,
     return status;
 }
 
-static enum gm_status turns_answer(struct gm_episodes *all, struct gm_turn *turns, uint32_t count,
-                                   struct gm_error *err)
+static enum gm_status turns_tool_replies_make(struct gm_episodes *all, struct gm_turn *turns,
+                                              uint32_t count, struct gm_error *err)
 {
     json_t *results = json_array();
     size_t taken = 0;
     enum gm_status status = all->run != NULL ? calls_run(all, turns, count, results, err) : GM_OK;
     for (uint32_t i = 0; status == GM_OK && i < count; i++)
-        status = turn_answer(all, &turns[i], results, &taken, err);
+        status = turn_tool_reply_make(all, &turns[i], results, &taken, err);
     json_decref(results);
     return status;
 }
@@ -182,7 +185,7 @@ static enum gm_status tool_replies_make(void *ctx, struct gm_turn *turns, uint32
     (void)pthread_mutex_lock(&all->lock);
     enum gm_status status = all->failure.status;
     if (status == GM_OK)
-        status = all->failure.status = turns_answer(all, turns, count, &all->failure);
+        status = all->failure.status = turns_tool_replies_make(all, turns, count, &all->failure);
     if (status != GM_OK)
         (void)gm_error_set(err, status, "%s", all->failure.text);
     (void)pthread_mutex_unlock(&all->lock);
@@ -198,7 +201,7 @@ struct gm_episodes *gm_episodes_new(const struct gm_toolset *toolset, uint32_t f
     struct gm_episodes *all = gm_mem_new(1, sizeof *all + count * sizeof *all->list);
     if (all == NULL)
         return NULL;
-    all->replier = (struct gm_replier){turn_ended, tool_replies_make, all};
+    all->replier = (struct gm_replier){turn_end_handle, tool_replies_make, all};
     all->toolset = toolset;
     all->run = run;
     all->run_ctx = run_ctx;

@@ -100,7 +100,8 @@ void gm_grpo_sample_write(const struct gm_grpo_sample *sample, uint32_t *x, uint
     }
 }
 
-static void sample_place(struct gm_grpo_rows *rows, size_t at, const struct gm_grpo_sample *sample)
+static void sample_write_into_rows(struct gm_grpo_rows *rows, size_t at,
+                                   const struct gm_grpo_sample *sample)
 {
     gm_grpo_sample_write(sample, rows->x + at, rows->y + at);
     rows->x[at] |= GM_TOKEN_BEGINS;
@@ -140,7 +141,7 @@ static bool rows_fill(const struct gm_grpo_sample *samples, uint32_t count, uint
     for (size_t i = 0, row = 0, at = 0; i < placed; i++) {
         const uint32_t number = order[i] & ~GM_TOKEN_BEGINS;
         at = order[i] != number ? row++ * seq : at;
-        sample_place(out, at, &samples[number]);
+        sample_write_into_rows(out, at, &samples[number]);
         at += lengths[number];
     }
     return true;

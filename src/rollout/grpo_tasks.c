@@ -107,8 +107,8 @@ uint32_t gm_grpo_common_prefix_length(const uint32_t *a, uint32_t a_count, const
 }
 
 /* Finds a place for the sample in task `number`. Returns false if the task has no room for it. */
-static bool place_find(const struct packing *p, uint32_t number,
-                       const struct gm_grpo_sample *sample, struct place *out)
+static bool sample_position_find(const struct packing *p, uint32_t number,
+                                 const struct gm_grpo_sample *sample, struct place *out)
 {
     const struct gm_packed_shape *shape = p->shape;
     const struct task *task = &p->open[number % OPEN_TASKS];
@@ -146,12 +146,13 @@ static bool sample_place(struct packing *p, const struct gm_grpo_sample *sample,
     for (uint32_t number = p->task_count - (uint32_t)gm_u64_min(p->task_count, OPEN_TASKS);
          number < p->task_count; number++) {
         struct place place;
-        if (place_find(p, number, sample, &place) && (!found || place.common > best->common)) {
+        if (sample_position_find(p, number, sample, &place) &&
+            (!found || place.common > best->common)) {
             *best = place;
             found = true;
         }
     }
-    if (!found && !place_find(p, task_open(p), sample, best))
+    if (!found && !sample_position_find(p, task_open(p), sample, best))
         return false;
     struct task *task = &p->open[best->task % OPEN_TASKS];
     task->distinct += sample->length - best->common;
@@ -205,7 +206,7 @@ static void tasks_fill(const struct packing *p, struct gm_packed_writer *writers
 {
     const struct gm_packed_shape *shape = p->shape;
     const size_t x_bytes = WORD_BYTES * gm_packed_x_words(shape),
-                 y_bytes = WORD_BYTES * gm_packed_y_words(shape);
+                 y_bytes = WORD_BYTES * gm_packed_y_word_count(shape);
     uint8_t *y = x + p->task_count * x_bytes, *weights = y + p->task_count * y_bytes;
     memset(weights, 0, (size_t)p->task_count * shape->head * WORD_BYTES);
     for (uint32_t i = 0; i < p->task_count; i++)
@@ -233,7 +234,8 @@ static void tasks_fill(const struct packing *p, struct gm_packed_writer *writers
 static bool tasks_write(const struct packing *p, struct gm_buf *out)
 {
     const struct gm_packed_shape *shape = p->shape;
-    const uint64_t task_words = gm_packed_x_words(shape) + gm_packed_y_words(shape) + shape->head;
+    const uint64_t task_words =
+        gm_packed_x_words(shape) + gm_packed_y_word_count(shape) + shape->head;
     struct gm_packed_writer *writers = gm_mem_new(p->task_count, sizeof *writers);
     uint32_t *words = gm_mem_new(2 * (size_t)shape->length, sizeof *words);
     uint8_t *bytes = gm_buf_extend(out, p->task_count * task_words * WORD_BYTES);

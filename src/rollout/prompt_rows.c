@@ -45,8 +45,9 @@ bool gm_prompt_row_read(const uint32_t *row, const struct gm_prompt_limits *limi
     return out->tokens_max > 0;
 }
 
-struct gm_answer gm_prompt_row_answer(const struct gm_decode_request *request, uint32_t number,
-                                      uint32_t vocab, const uint32_t *chosen)
+struct gm_answer gm_prompt_row_answer_extract(const struct gm_decode_request *request,
+                                              uint32_t number, uint32_t vocab,
+                                              const uint32_t *chosen)
 {
     struct gm_answer answer = {.number = number, .tokens = chosen + request->count - 1};
     while (answer.count < request->tokens_max && !answer.stopped &&

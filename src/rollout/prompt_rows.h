@@ -33,7 +33,8 @@ bool gm_prompt_row_read(const uint32_t *row, const struct gm_prompt_limits *limi
 
 /* Returns the answer in a row of sampled tokens. It points into the row, has no log-probabilities,
    and may be empty if a worker has forged the tokens. */
-struct gm_answer gm_prompt_row_answer(const struct gm_decode_request *request, uint32_t number,
-                                      uint32_t vocab, const uint32_t *chosen);
+struct gm_answer gm_prompt_row_answer_extract(const struct gm_decode_request *request,
+                                              uint32_t number, uint32_t vocab,
+                                              const uint32_t *chosen);
 
 #endif

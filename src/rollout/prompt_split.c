@@ -12,15 +12,15 @@ static int length_compare(const void *a, const void *b)
     return (one > other) - (one < other);
 }
 
-static size_t count_within(const uint32_t *sorted, size_t count, uint64_t limit)
+static size_t count_lengths_up_to(const uint32_t *sorted, size_t count, uint64_t limit)
 {
     while (count > 0 && sorted[count - 1] > limit)
         count--;
     return count;
 }
 
-static void limit_choose(const struct gm_prompts *prompts, bool skips_outliers, uint32_t *lengths,
-                         struct gm_prompt_split *out)
+static void prompt_length_limit_choose(const struct gm_prompts *prompts, bool skips_outliers,
+                                       uint32_t *lengths, struct gm_prompt_split *out)
 {
     const size_t count = gm_prompts_count(prompts);
     for (size_t i = 0; i < count; i++)
@@ -29,9 +29,9 @@ static void limit_choose(const struct gm_prompts *prompts, bool skips_outliers, 
     const uint64_t far =
         ((uint64_t)lengths[(count - 1) / 2] + lengths[count / 2]) * OUTLIER_TIMES / 2;
     out->has_outliers = skips_outliers && far < prompts->positions &&
-                        count - count_within(lengths, count, far) <= count / OUTLIER_PART;
+                        count - count_lengths_up_to(lengths, count, far) <= count / OUTLIER_PART;
     out->limit = out->has_outliers ? (uint32_t)far : prompts->positions - 1;
-    const size_t kept = count_within(lengths, count, out->limit);
+    const size_t kept = count_lengths_up_to(lengths, count, out->limit);
     out->skipped_count = count - kept;
     if (kept > 0) {
         out->longest = lengths[kept - 1];
@@ -39,8 +39,8 @@ static void limit_choose(const struct gm_prompts *prompts, bool skips_outliers, 
     }
 }
 
-static void indices_fill(const struct gm_prompts *prompts, const bool *held,
-                         struct gm_prompt_split *out)
+static void split_indices_fill(const struct gm_prompts *prompts, const bool *held,
+                               struct gm_prompt_split *out)
 {
     size_t at = 0;
     for (int validation = 0; validation < 2; validation++) {
@@ -64,8 +64,8 @@ enum gm_status gm_prompt_split_make(const struct gm_prompts *prompts,
     *out = (struct gm_prompt_split){.indices = gm_mem_new(count, sizeof *out->indices)};
     const bool made = lengths != NULL && out->indices != NULL;
     if (made) {
-        limit_choose(prompts, rules->skips_outliers, lengths, out);
-        indices_fill(prompts, rules->held, out);
+        prompt_length_limit_choose(prompts, rules->skips_outliers, lengths, out);
+        split_indices_fill(prompts, rules->held, out);
     }
     gm_mem_free(lengths);
     return made ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");

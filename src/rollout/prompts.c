@@ -32,8 +32,8 @@ static void end_token_add(struct gm_decode_ends *ends, uint32_t token)
 
 /* ---- one prompt ---- */
 
-static enum gm_status tokens_keep(struct reading *r, const struct gm_buf *ids, bool chat,
-                                  struct gm_error *err)
+static enum gm_status prompt_tokens_append(struct reading *r, const struct gm_buf *ids, bool chat,
+                                           struct gm_error *err)
 {
     struct gm_prompts *out = r->out;
     const size_t count = ids->size_bytes / sizeof(uint32_t);
@@ -67,7 +67,7 @@ static int roles_standardize(const struct reading *r, const json_t *record, json
     const json_t *given =
         gm_json_field(record, gm_json_field(record, "prompt") != NULL ? "prompt" : "messages");
     const bool keeps_keys =
-        json_is_array(given) && gm_record_prompt_messages(given) == json_array_size(given);
+        json_is_array(given) && gm_record_prompt_message_count(given) == json_array_size(given);
     int failed = 0;
     if (!r->options->rewarded || (prompt == r->v1.prompt && r->options->defaults.system == NULL))
         return 0;
@@ -79,8 +79,8 @@ static int roles_standardize(const struct reading *r, const json_t *record, json
 
 /* Stores a prompt and completes its record. Renamed columns get their original names too, since a
    reward function may ask for either. */
-static enum gm_status record_keep(struct reading *r, json_t *record, json_t *prompt,
-                                  const struct gm_buf *ids, struct gm_error *err)
+static enum gm_status prompt_record_store(struct reading *r, json_t *record, json_t *prompt,
+                                          const struct gm_buf *ids, struct gm_error *err)
 {
     const char *field;
     json_t *value;
@@ -91,8 +91,9 @@ static enum gm_status record_keep(struct reading *r, json_t *record, json_t *pro
     failed |= json_object_set(record, "prompt", prompt);
     json_object_foreach(record, field, value) failed |=
         json_object_set_new(r->out->columns, field, json_null());
-    return failed == 0 ? tokens_keep(r, ids, json_is_object(json_array_get(prompt, 0)), err)
-                       : gm_error_no_memory_for(err, "the prompts");
+    return failed == 0
+               ? prompt_tokens_append(r, ids, json_is_object(json_array_get(prompt, 0)), err)
+               : gm_error_no_memory_for(err, "the prompts");
 }
 
 static enum gm_status version_difference_note(struct reading *r, const json_t *record,
@@ -126,24 +127,25 @@ static enum gm_status record_encode(struct reading *r, json_t *record, struct gm
     const enum gm_status status = gm_prompt_v1_read(&r->v1, record, err);
     if (status == GM_NO_MEMORY || !words)
         GM_TRY(status);
-    const bool wrong = status == GM_OK && gm_prompt_v1_is_wrong(&r->v1, record);
+    const bool wrong = status == GM_OK && gm_prompt_v1_misreads_record(&r->v1, record);
     r->out->corrected += wrong;
     if (status == GM_OK && !wrong && words)
         GM_TRY(version_difference_note(r, record, err));
     if (status == GM_OK && (!wrong || rules == GM_PROMPTS_UNCORRECTED))
-        return record_keep(r, record, r->v1.prompt, &r->v1.ids, err);
+        return prompt_record_store(r, record, r->v1.prompt, &r->v1.ids, err);
     GM_TRY(gm_record_reader_encode(r->reader, record, &read, err));
-    return record_keep(r, record, read->prompt, &read->tokens.ids, err);
+    return prompt_record_store(r, record, read->prompt, &read->tokens.ids, err);
 }
 
-static enum gm_status item_take(void *ctx, const struct gm_text_item *item, struct gm_error *err)
+static enum gm_status encoded_record_add(void *ctx, const struct gm_text_item *item,
+                                         struct gm_error *err)
 {
     struct reading *r = ctx;
     if (item->error.status != GM_OK)
         return gm_error_set(err, item->error.status, "%s", item->error.text);
     if (json_array_append(r->out->records, item->record) != 0)
         return gm_error_no_memory_for(err, "the prompts");
-    return record_keep(r, item->record, item->read->prompt, &item->read->tokens.ids, err);
+    return prompt_record_store(r, item->record, item->read->prompt, &item->read->tokens.ids, err);
 }
 
 /* Adds a record as a prompt, and takes ownership of it. */
@@ -151,7 +153,7 @@ static enum gm_status record_add(struct reading *r, json_t *record, const char *
                                  struct gm_error *err)
 {
     if (r->queue != NULL && record != NULL)
-        return gm_text_queue_put(
+        return gm_text_queue_push(
             r->queue, &(struct gm_text_item){.record = record, .path = path, .line = line},
             (struct gm_bytes){0}, err);
     if (json_array_append_new(r->out->records, record) != 0)
@@ -261,7 +263,7 @@ static void turn_end_find(const struct reading *r)
         if (!gm_prompts_at(out, i)->chat)
             continue;
         out->turn_end = r->v1.template != NULL ? gm_chat_template_turn_end(r->v1.template)
-                                               : gm_record_reader_turn_end(r->reader);
+                                               : gm_record_reader_turn_end_token(r->reader);
         end_token_add(&out->ends[true], out->turn_end);
     }
 }
@@ -272,7 +274,7 @@ static void warnings_add(const struct reading *r)
     struct gm_buf notes;
     char *rest;
     gm_buf_init(&notes, SIZE_MAX);
-    gm_record_reader_notes(r->reader, &notes);
+    gm_record_reader_warnings_write(r->reader, &notes);
     gm_buf_append(&notes, "", 1);
     const char *line = notes.status == GM_OK ? strtok_r((char *)notes.data, "\n", &rest) : NULL;
     for (; line != NULL; line = strtok_r(NULL, "\n", &rest))
@@ -303,13 +305,14 @@ static enum gm_status files_read(const char *pattern, const struct gm_prompt_opt
     const size_t before = gm_prompts_count(out);
     GM_TRY(gm_files_find(pattern, &files, err));
     gm_buf_init(&r.v1.ids, SIZE_MAX);
-    enum gm_status status = gm_records_draw_begin(&files, options->columns, options->subset,
-                                                  options->stop, &r.draw, err);
+    enum gm_status status = gm_records_sampling_begin(&files, options->columns, options->subset,
+                                                      options->stop, &r.draw, err);
     if (status == GM_OK)
         status = gm_record_reader_new(&reading, &r.reader, err);
     if (status == GM_OK && options->rules == GM_PROMPTS_VERSION_2 &&
         options->speech->kind == GM_TOKEN_IO_WORDS)
-        status = gm_text_queue_new(r.reader, options->thread_count, item_take, &r, &r.queue, err);
+        status = gm_text_queue_new(r.reader, options->thread_count, encoded_record_add, &r,
+                                   &r.queue, err);
     for (size_t i = 0; i < files.count && status == GM_OK; i++)
         status = file_read(&r, files.paths[i], err);
     if (status == GM_OK && gm_prompts_count(out) == before)
@@ -331,7 +334,7 @@ enum gm_status gm_prompts_read(const char *pattern, const struct gm_prompt_optio
     struct gm_prompt_options with_tools = *options;
     if (out->records == NULL)
         GM_TRY(prompts_begin(out, options, err));
-    with_tools.defaults = gm_toolset_defaults(&out->toolset, options->defaults);
+    with_tools.defaults = gm_toolset_record_defaults_apply(&out->toolset, options->defaults);
     return files_read(pattern, &with_tools, out, err);
 }
 

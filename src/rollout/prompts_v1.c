@@ -136,12 +136,12 @@ static bool input_ids_include_answer(const json_t *record, uint32_t vocab)
     struct gm_sample_tokens tokens;
     gm_sample_tokens_init(&tokens);
     const bool answered = gm_record_ids_read(record, vocab, &tokens, NULL) == GM_OK &&
-                          gm_record_prompt_tokens(&tokens) < tokens.learned.size_bytes;
+                          gm_record_prompt_token_count(&tokens) < tokens.learned.size_bytes;
     gm_sample_tokens_fini(&tokens);
     return answered;
 }
 
-bool gm_prompt_v1_is_wrong(const struct gm_prompt_v1 *r, const json_t *record)
+bool gm_prompt_v1_misreads_record(const struct gm_prompt_v1 *r, const json_t *record)
 {
     const enum field field = prompt_field_find(record);
     const char *text = json_string_value(json_object_get(record, fields[field]));
@@ -150,7 +150,7 @@ bool gm_prompt_v1_is_wrong(const struct gm_prompt_v1 *r, const json_t *record)
                (field == TEXT && gm_record_text_is_answered(record));
     if (field == INPUT_IDS)
         return input_ids_include_answer(record, r->options->model->vocab);
-    return gm_record_prompt_messages(r->prompt) < json_array_size(r->prompt) &&
+    return gm_record_prompt_message_count(r->prompt) < json_array_size(r->prompt) &&
            (field == MESSAGES || gm_record_prompt_is_answered(r->prompt, r->options->columns));
 }
 

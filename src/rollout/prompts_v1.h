@@ -23,7 +23,7 @@ enum gm_status gm_prompt_v1_read(struct gm_prompt_v1 *r, const json_t *record,
                                  struct gm_error *err) GM_MUST_USE;
 /* Returns whether the prompt that was just read is wrong, because it includes the solution or is a
    list that was read as text. */
-bool gm_prompt_v1_is_wrong(const struct gm_prompt_v1 *r, const json_t *record);
+bool gm_prompt_v1_misreads_record(const struct gm_prompt_v1 *r, const json_t *record);
 void gm_prompt_v1_fini(struct gm_prompt_v1 *r);
 
 #endif

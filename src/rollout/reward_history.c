@@ -9,7 +9,7 @@
 #include "base/os/path.h"
 #include "text/unicode.h"
 
-bool gm_reward_record_is_uncorrected(const char *path)
+bool gm_reward_file_is_old_format(const char *path)
 {
     struct gm_file *file;
     if (path == NULL || !gm_path_is_file(path) || /* A pipe cannot be read twice. */
@@ -168,8 +168,8 @@ static double steps_average(const struct gm_reward_history *history, uint64_t fi
     return known > 1 ? squares / (known - 1) / known : INFINITY;
 }
 
-bool gm_reward_history_falls(const struct gm_reward_history *history, uint64_t steps,
-                             double means[2])
+bool gm_reward_history_is_declining(const struct gm_reward_history *history, uint64_t steps,
+                                    double means[2])
 {
     const uint64_t count = gm_u64_min(steps / 2, gm_u64_max(3, steps / 4));
     const double variance = steps_average(history, 1, count, &means[0]) +

@@ -22,7 +22,7 @@ enum {
 
 /* Returns whether the first line of this rollouts.jsonl has no "version", as in earlier
    releases. */
-bool gm_reward_record_is_uncorrected(const char *path);
+bool gm_reward_file_is_old_format(const char *path);
 
 struct gm_mean {
     double sum;
@@ -70,7 +70,7 @@ float gm_reward_history_mean_at(const struct gm_reward_history *history, uint64_
 
 /* Returns whether the mean reward in the last quarter of `steps` steps is more than three standard
    errors below that in the first quarter. `means` gets the means of both quarters. */
-bool gm_reward_history_falls(const struct gm_reward_history *history, uint64_t steps,
-                             double means[2]);
+bool gm_reward_history_is_declining(const struct gm_reward_history *history, uint64_t steps,
+                                    double means[2]);
 
 #endif

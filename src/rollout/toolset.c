@@ -43,8 +43,8 @@ void gm_toolset_fini(struct gm_toolset *toolset)
     *toolset = (struct gm_toolset){.chat = NULL};
 }
 
-struct gm_record_defaults gm_toolset_defaults(const struct gm_toolset *toolset,
-                                              struct gm_record_defaults defaults)
+struct gm_record_defaults gm_toolset_record_defaults_apply(const struct gm_toolset *toolset,
+                                                           struct gm_record_defaults defaults)
 {
     if (gm_toolset_exists(toolset)) {
         defaults.chat = true;

@@ -35,8 +35,8 @@ static inline bool gm_toolset_exists(const struct gm_toolset *toolset)
 
 /* Adjusts the defaults for reading records so that prompts show the tools. A plain text then
    becomes a user's message. */
-struct gm_record_defaults gm_toolset_defaults(const struct gm_toolset *toolset,
-                                              struct gm_record_defaults defaults);
+struct gm_record_defaults gm_toolset_record_defaults_apply(const struct gm_toolset *toolset,
+                                                           struct gm_record_defaults defaults);
 /* Sets *out to a new object with the chat template's variables for a record. *out is set even on
    failure. */
 enum gm_status gm_toolset_variables(const struct gm_toolset *toolset, const json_t *record,

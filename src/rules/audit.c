@@ -92,7 +92,7 @@ enum gm_status gm_audit_job_unreached(const struct gm_recipe *recipe,
         struct gm_audit_unreached own;
         if (paid[i] == NULL)
             continue;
-        GM_TRY(gm_audit_unreached_find(paid[i], &own, err));
+        GM_TRY(gm_audit_unreached_share_estimate(paid[i], &own, err));
         out->ppm = (uint32_t)gm_u64_max(out->ppm, own.ppm);
         out->older_ppm = (uint32_t)gm_u64_max(out->older_ppm, own.older_ppm);
     }

@@ -70,7 +70,7 @@ struct gm_draw_result gm_draw_checker_key(gm_draw_get *get, const void *ctx, siz
     const double median = median_flops_per_s(weights[result.tier]);
     for (size_t i = 0; i < count; i++) {
         if (!get(ctx, i, &entrant) || tier_of(&entrant) != result.tier ||
-            !(entrant.flops_per_s < 1 || gm_fit_keeps_up(entrant.flops_per_s, median)) ||
+            !(entrant.flops_per_s < 1 || gm_fit_is_fast_enough(entrant.flops_per_s, median)) ||
             exponential_race_time(&entrant) >= least)
             continue;
         least = exponential_race_time(&entrant);

@@ -47,8 +47,8 @@ uint64_t gm_fit_features(const struct gm_program *program)
     return features;
 }
 
-bool gm_fit_task(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
-                 const struct gm_fit_offer *offer)
+bool gm_fit_offer_can_run_task(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
+                               const struct gm_fit_offer *offer)
 {
     return gm_task_memory_needed(&sizes->memory[kind], offer->room) <= offer->memory_bytes;
 }
@@ -98,7 +98,8 @@ static uint64_t decoding_bytes(const struct gm_job_sizes *sizes)
     return sizes->memory[GM_TASK_EVALUATE].least_bytes + sizes->state_bytes;
 }
 
-bool gm_fit_segment(const struct gm_job_sizes *sizes, const struct gm_fit_offer *offer)
+bool gm_fit_offer_can_run_segment(const struct gm_job_sizes *sizes,
+                                  const struct gm_fit_offer *offer)
 {
     /* If the frozen weights fit into host memory, a plan can leave them there. */
     const uint64_t frozen_bytes =
@@ -137,7 +138,7 @@ uint64_t gm_fit_device_bytes(const struct gm_job_sizes *sizes)
     return most;
 }
 
-bool gm_fit_keeps_up(double flops_per_s, double other_flops_per_s)
+bool gm_fit_is_fast_enough(double flops_per_s, double other_flops_per_s)
 {
     return flops_per_s * SLOWEST_PART >= other_flops_per_s;
 }
@@ -147,14 +148,15 @@ bool gm_fit_is_worth_a_replica(double flops_per_s, double other_flops_per_s, uin
     return flops_per_s * replicas >= other_flops_per_s;
 }
 
-uint64_t gm_fit_replay_ms(uint64_t segment_ms)
+uint64_t gm_fit_replay_time_max_ms(uint64_t segment_ms)
 {
-    return SLOWEST_PART * gm_length_longest_ms(segment_ms);
+    return SLOWEST_PART * gm_length_segment_max_ms(segment_ms);
 }
 
 bool gm_fit_replay_is_timely(double flops_per_s, double first_flops_per_s, double flops,
                              uint64_t segment_ms)
 {
-    return flops_per_s == 0 || flops * 1000 / flops_per_s <= (double)gm_fit_replay_ms(segment_ms) ||
-           gm_fit_keeps_up(flops_per_s, first_flops_per_s);
+    return flops_per_s == 0 ||
+           flops * 1000 / flops_per_s <= (double)gm_fit_replay_time_max_ms(segment_ms) ||
+           gm_fit_is_fast_enough(flops_per_s, first_flops_per_s);
 }

@@ -30,8 +30,8 @@ uint64_t gm_fit_recipe_features(const struct gm_recipe *recipe);
 
 /* ---- shards: single tasks that each compute a part of a batch ---- */
 
-bool gm_fit_task(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
-                 const struct gm_fit_offer *offer);
+bool gm_fit_offer_can_run_task(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
+                               const struct gm_fit_offer *offer);
 /* Returns whether uploading a task's result would hold up every step, so that the provider should
    not get the task. */
 bool gm_fit_upload_is_too_long(double upload_ms, double compute_ms);
@@ -44,7 +44,8 @@ bool gm_fit_is_straggler(double slow_ms, double slow_shards, double fast_ms, dou
 
 /* ---- segments: consecutive steps that one worker runs ---- */
 
-bool gm_fit_segment(const struct gm_job_sizes *sizes, const struct gm_fit_offer *offer);
+bool gm_fit_offer_can_run_segment(const struct gm_job_sizes *sizes,
+                                  const struct gm_fit_offer *offer);
 /* Whether the worker of a segment runs tasks of this kind. */
 bool gm_fit_segment_has_task_kind(const struct gm_job_sizes *sizes, enum gm_task_kind kind);
 /* Returns the host memory for a segment's copies of the training state, and for the weights of
@@ -55,7 +56,7 @@ uint64_t gm_fit_device_bytes(const struct gm_job_sizes *sizes);
 
 /* Returns whether a device is fast enough to take the other's place. A slow trusted worker, such as
    a small CPU beside the broker, must not displace a GPU. */
-bool gm_fit_keeps_up(double flops_per_s, double other_flops_per_s);
+bool gm_fit_is_fast_enough(double flops_per_s, double other_flops_per_s);
 /* Returns whether a device is worth a DiLoCo replica. It is not if it takes longer for one replica
    than the other device for all of them. */
 bool gm_fit_is_worth_a_replica(double flops_per_s, double other_flops_per_s, uint32_t replicas);
@@ -63,6 +64,6 @@ bool gm_fit_is_worth_a_replica(double flops_per_s, double other_flops_per_s, uin
 bool gm_fit_replay_is_timely(double flops_per_s, double first_flops_per_s, double flops,
                              uint64_t segment_ms);
 /* Returns the longest time that the replay of a segment may take. */
-uint64_t gm_fit_replay_ms(uint64_t segment_ms);
+uint64_t gm_fit_replay_time_max_ms(uint64_t segment_ms);
 
 #endif

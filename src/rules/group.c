@@ -69,9 +69,9 @@ double gm_group_speedup_max_with_twin(double flops_per_s, double twin_flops_per_
     return flops_per_s > 0 ? TWIN_TIMES * twin_flops_per_s / flops_per_s : 1;
 }
 
-struct gm_group_use gm_group_use_make(const struct gm_recipe *recipe,
-                                      const struct gm_group_step *step, uint32_t offered,
-                                      double gain_max)
+struct gm_group_use gm_group_device_usage_estimate(const struct gm_recipe *recipe,
+                                                   const struct gm_group_step *step,
+                                                   uint32_t offered, double gain_max)
 {
     const uint32_t devices = offered > 0 ? offered : 1;
     const uint32_t shards = divide_up(step->shard_count, devices) * devices;

@@ -42,9 +42,9 @@ struct gm_group_use {
     uint32_t shard_count, shards_for_all;
     bool batch_suffices; /* The batch divides evenly into `shards_for_all` shards. */
 };
-struct gm_group_use gm_group_use_make(const struct gm_recipe *recipe,
-                                      const struct gm_group_step *step, uint32_t offered,
-                                      double gain_max);
+struct gm_group_use gm_group_device_usage_estimate(const struct gm_recipe *recipe,
+                                                   const struct gm_group_step *step,
+                                                   uint32_t offered, double gain_max);
 /* Unless the job uses all of the devices, this appends "; " and advice on how it could use more. */
 void gm_group_advice_append(const struct gm_group_use *use, char out[static GM_WIRE_TEXT_MAX]);
 

@@ -20,7 +20,7 @@ enum {
     FREE_WAIT_MS = 30000,
 };
 
-uint64_t gm_length_longest_ms(uint64_t segment_ms)
+uint64_t gm_length_segment_max_ms(uint64_t segment_ms)
 {
     return LONGEST_TIMES * segment_ms;
 }
@@ -33,8 +33,8 @@ static uint64_t next_multiple(uint32_t step, uint64_t every)
 /* The last step is a segment of its own, because the buyer needs its input state to recompute it. A
    segment also ends at each state that the job saves, or that may be its best. A job that the buyer
    feeds with data needs no separate last step, since the buyer has its record instead. */
-uint32_t gm_length_end_max(const struct gm_recipe *recipe, uint32_t first, uint32_t end,
-                           bool checked)
+uint32_t gm_length_segment_end_step_max(const struct gm_recipe *recipe, uint32_t first,
+                                        uint32_t end, bool checked)
 {
     const uint32_t before_last = first < end - 1 ? end - 1 : first + 1;
     if (!gm_recipe_saves(recipe))
@@ -45,7 +45,7 @@ uint32_t gm_length_end_max(const struct gm_recipe *recipe, uint32_t first, uint3
                                            next_multiple(first, recipe->save_every)));
 }
 
-bool gm_length_evaluation_decides(const struct gm_recipe *recipe, uint32_t steps)
+bool gm_length_step_may_be_best(const struct gm_recipe *recipe, uint32_t steps)
 {
     return gm_recipe_saves(recipe) && steps > 0 && gm_graph_evaluates(recipe, steps);
 }
@@ -69,7 +69,7 @@ uint32_t gm_length_segment_steps(const struct gm_length_facts *facts)
 {
     const double ms =
         (double)(uint64_t)fmin(fmax(UPLOAD_TIMES * facts->upload_ms, (double)facts->segment_ms),
-                               (double)gm_length_longest_ms(facts->segment_ms));
+                               (double)gm_length_segment_max_ms(facts->segment_ms));
     const uint64_t allowed = gm_u64_min(facts->steps_max, GM_SEGMENT_STEPS_MAX);
     const uint32_t count = (uint32_t)fmax(
         1, fmin(facts->step_ms == 0 ? UNKNOWN_STEPS : ms / facts->step_ms, (double)allowed));

@@ -10,22 +10,23 @@ struct gm_length_facts {
     double step_ms;      /* a step's time on the device that asks for work, or 0 if it is unknown */
     double upload_ms;    /* the time to upload the training state from that device */
     uint32_t first;      /* the segment's first step */
-    uint32_t end_max;    /* the latest step to end at, which is at most gm_length_end_max */
-    uint64_t steps_max;  /* the most steps that the worker's key is trusted with (rules/audit.h) */
+    uint32_t
+        end_max; /* the latest step to end at, which is at most gm_length_segment_end_step_max */
+    uint64_t steps_max; /* the most steps that the worker's key is trusted with (rules/audit.h) */
 };
 
 uint32_t gm_length_segment_steps(const struct gm_length_facts *facts);
 /* Returns the step before which a segment that starts at `first` must end, in a job that ends at
    `end`. With `checked`, each step whose evaluation can stop the job or choose its best weights is
    a segment of its own. */
-uint32_t gm_length_end_max(const struct gm_recipe *recipe, uint32_t first, uint32_t end,
-                           bool checked);
+uint32_t gm_length_segment_end_step_max(const struct gm_recipe *recipe, uint32_t first,
+                                        uint32_t end, bool checked);
 /* Returns whether the evaluation after `steps` steps may end the job early, or choose its best
    weights. */
-bool gm_length_evaluation_decides(const struct gm_recipe *recipe, uint32_t steps);
+bool gm_length_step_may_be_best(const struct gm_recipe *recipe, uint32_t steps);
 /* Returns the longest time for which any segment is planned, given the operator's
    --segment-time. */
-uint64_t gm_length_longest_ms(uint64_t segment_ms);
+uint64_t gm_length_segment_max_ms(uint64_t segment_ms);
 
 struct gm_late_facts {
     uint64_t lease_ms; /* the shortest deadline of a lease */

@@ -42,7 +42,8 @@ void gm_mode_capacity_add(struct gm_mode_capacity *capacity, const struct gm_job
 
 /* A step waits for its slowest shard, and the job also waits for the trusted worker that replays a
    share of the shards. */
-double gm_mode_shards_ms(const struct gm_mode_capacity *capacity, const struct gm_recipe *recipe)
+double gm_mode_sharded_step_ms(const struct gm_mode_capacity *capacity,
+                               const struct gm_recipe *recipe)
 {
     const double shards = recipe->shard_count;
     if (capacity->shard_devices == 0)
@@ -60,7 +61,7 @@ static bool segments_are_faster(const struct gm_mode_facts *facts)
 {
     const double rate = facts->capacity->group_flops_per_s;
     const double alone_ms = rate == 0 ? 0 : (double)facts->sizes->cost.step_flops * 1000 / rate;
-    const double shards_ms = gm_mode_shards_ms(facts->capacity, facts->recipe);
+    const double shards_ms = gm_mode_sharded_step_ms(facts->capacity, facts->recipe);
     if (facts->in_segments)
         return shards_ms == 0 || shards_ms * RETURN_TIMES >= alone_ms;
     return alone_ms > 0 && shards_ms >= GAIN_TIMES * alone_ms &&

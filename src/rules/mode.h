@@ -61,7 +61,8 @@ struct gm_mode_capacity {
 void gm_mode_capacity_add(struct gm_mode_capacity *capacity, const struct gm_job_sizes *sizes,
                           const struct gm_mode_device *device);
 /* Returns the expected time of a step in shards, or 0 if it is unknown. */
-double gm_mode_shards_ms(const struct gm_mode_capacity *capacity, const struct gm_recipe *recipe);
+double gm_mode_sharded_step_ms(const struct gm_mode_capacity *capacity,
+                               const struct gm_recipe *recipe);
 /* Whether a trusted worker could replay a shard within the shortest lease. */
 bool gm_mode_is_replayable(const struct gm_mode_capacity *capacity, uint64_t lease_ms);
 

@@ -50,7 +50,7 @@ static void waiting_results_count(const struct gm_recipe *recipe, struct gm_task
                               count + k, most);
 }
 
-struct gm_results_waiting gm_results_waiting(const struct gm_recipe *recipe)
+struct gm_results_waiting gm_job_waiting_results_max(const struct gm_recipe *recipe)
 {
     struct gm_results_waiting most = {{0}};
     waiting_results_count(recipe, (struct gm_task_id){.kind = GM_TASK_UPDATE}, 0, &most);
@@ -87,8 +87,9 @@ static uint64_t upload_bytes(const struct gm_program *program)
     return sum;
 }
 
-static enum gm_status program_add(void *ctx, enum gm_task_kind kind,
-                                  const struct gm_program *program, struct gm_error *err)
+static enum gm_status job_sizes_include_program(void *ctx, enum gm_task_kind kind,
+                                                const struct gm_program *program,
+                                                struct gm_error *err)
 {
     struct gm_job_sizes *sizes = ctx;
     struct gm_task_memory memory;
@@ -125,14 +126,14 @@ enum gm_status gm_job_sizes_make(const struct gm_recipe *recipe,
     }
     if (recipe->site_count == 0) {
         out->cost = gm_segment_cost(&inner, &inner_programs);
-        out->waiting = gm_results_waiting(&inner);
+        out->waiting = gm_job_waiting_results_max(&inner);
         out->data_bytes =
             gm_u64_max(data_bytes(recipe->train),
                        recipe->evaluate_every != 0 ? data_bytes(recipe->evaluate) : 0);
     }
     if (recipe->fed)
         out->data_bytes = gm_feed_bytes_max(recipe);
-    GM_TRY(gm_job_programs_visit(programs, program_add, out, err));
+    GM_TRY(gm_job_programs_visit(programs, job_sizes_include_program, out, err));
     out->audit_flops = out->flops[recipe->fed ? GM_TASK_EVALUATE : GM_TASK_GRADIENT];
     return GM_OK;
 }

@@ -13,7 +13,7 @@ enum { GM_TASK_KINDS = GM_TASK_PACK + 1 };
 struct gm_results_waiting {
     uint32_t beside[GM_RECIPE_FANIN + 1];
 };
-struct gm_results_waiting gm_results_waiting(const struct gm_recipe *recipe);
+struct gm_results_waiting gm_job_waiting_results_max(const struct gm_recipe *recipe);
 /* Returns the memory that a device which runs whole steps holds in addition to a task's own.
    `operands` matters only for a reduction. `state_bytes` is the training state that the task does
    not read itself. */

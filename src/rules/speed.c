@@ -76,7 +76,7 @@ double gm_speed_state_copy_stall_ms(uint64_t state_bytes, double step_ms, uint32
     return fmax(0, gm_speed_copy_ms(state_bytes) - step_ms / shard_count);
 }
 
-double gm_speed_answer_ms(const struct gm_evidence_cost *cost)
+double gm_speed_audit_answer_ms(const struct gm_evidence_cost *cost)
 {
     return gm_speed_copy_ms(cost->hashed_bytes) +
            1000 * (double)cost->hashed_bytes / OPEN_BYTES_PER_S +

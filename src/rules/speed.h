@@ -26,7 +26,7 @@ double gm_speed_copy_ms(uint64_t bytes);
    first gradient task. */
 double gm_speed_state_copy_stall_ms(uint64_t state_bytes, double step_ms, uint32_t shard_count);
 /* Returns the time to build the answer to an audit challenge and to check it. */
-double gm_speed_answer_ms(const struct gm_evidence_cost *cost);
+double gm_speed_audit_answer_ms(const struct gm_evidence_cost *cost);
 /* Returns the time just to check such an answer, on one CPU core. */
 double gm_speed_check_ms(uint64_t answer_bytes);
 /* Returns the time for a trusted worker to upload `bytes` into the store of the broker beside

@@ -128,7 +128,7 @@ enum gm_status gm_credentials_parse(char *text, const char *profile, struct gm_c
 
 static enum gm_status file_load(const char *path, struct gm_credentials *out, struct gm_error *err)
 {
-    const char *profile = gm_s3_setting("AWS_PROFILE", "default");
+    const char *profile = gm_s3_env_or_default("AWS_PROFILE", "default");
     struct gm_buf text;
     gm_buf_init(&text, FILE_BYTES_MAX);
     enum gm_status status = gm_file_read(path, &text, err);
@@ -151,10 +151,10 @@ enum gm_status gm_credentials_load(struct gm_credentials *out, struct gm_error *
 {
     const char *values[FIELDS];
     for (int i = 0; i < FIELDS; i++)
-        values[i] = gm_s3_setting(names[i], "");
+        values[i] = gm_s3_env_or_default(names[i], "");
     if (values[KEY_ID][0] != '\0' || values[SECRET][0] != '\0')
         return values_copy(values, out, err);
-    const char *path = gm_s3_setting("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials");
+    const char *path = gm_s3_env_or_default("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials");
     const char *home = gm_user_home();
     if (strncmp(path, "~/", 2) != 0 || home == NULL || home[0] == '\0')
         return file_load(path, out, err);

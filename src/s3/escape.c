@@ -24,13 +24,13 @@ bool gm_s3_escape(const char *text, char *out, size_t out_size)
     return *text == '\0';
 }
 
-const char *gm_s3_setting(const char *name, const char *otherwise)
+const char *gm_s3_env_or_default(const char *name, const char *otherwise)
 {
     const char *value = getenv(name);
     return value != NULL && value[0] != '\0' ? value : otherwise;
 }
 
-void gm_s3_append(struct gm_buf *out, const char *const *words)
+void gm_s3_strings_append(struct gm_buf *out, const char *const *words)
 {
     for (; *words != NULL; words++)
         gm_buf_append(out, *words, strlen(*words));

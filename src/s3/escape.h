@@ -13,10 +13,10 @@ bool gm_s3_is_plain(const char *text, size_t chars_max);
 /* Percent-encodes a value for a URL's query. Returns false if `out` is too small. */
 bool gm_s3_escape(const char *text, char *out, size_t out_size) GM_MUST_USE;
 /* Returns the environment variable `name`, or `otherwise` if it is unset or empty. */
-const char *gm_s3_setting(const char *name, const char *otherwise);
+const char *gm_s3_env_or_default(const char *name, const char *otherwise);
 
 /* Appends the texts without their terminating zeros. `words` ends with NULL. */
-void gm_s3_append(struct gm_buf *out, const char *const *words);
-#define GM_S3_APPEND(out, ...) gm_s3_append(out, (const char *const[]){__VA_ARGS__, NULL})
+void gm_s3_strings_append(struct gm_buf *out, const char *const *words);
+#define GM_S3_APPEND(out, ...) gm_s3_strings_append(out, (const char *const[]){__VA_ARGS__, NULL})
 
 #endif

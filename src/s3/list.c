@@ -24,8 +24,8 @@ static enum gm_status page_visit(const struct page *page, gm_bucket_visit *visit
         if (!gm_xml_text(&object, "Key", key, sizeof key) ||
             !gm_xml_text(&object, "Size", size, sizeof size) ||
             gm_text_u64("size", size, 0, UINT64_MAX, &size_bytes, NULL) != GM_OK)
-            return gm_response_invalid(&page->request,
-                                       "lists an object without a valid key and size", err);
+            return gm_response_invalid_error_set(
+                &page->request, "lists an object without a valid key and size", err);
         const char *name = gm_bucket_key_file_name(page->request.bucket, key);
         if (visit != NULL && name != NULL)
             GM_TRY(visit(ctx, name, size_bytes, err));
@@ -37,13 +37,13 @@ static enum gm_status page_check(struct page *page, const char *token, struct gm
 {
     bool truncated;
     GM_TRY(gm_response_xml(&page->request, "ListBucketResult", &page->root, err));
-    GM_TRY(gm_response_truncated(&page->request, &page->root, &truncated, err));
+    GM_TRY(gm_response_truncated_flag_read(&page->request, &page->root, &truncated, err));
     page->next_token[0] = '\0';
     if (truncated)
         (void)gm_xml_text(&page->root, "NextContinuationToken", page->next_token, TOKEN_SIZE);
     if (truncated && (page->next_token[0] == '\0' || strcmp(page->next_token, token) == 0))
-        return gm_response_invalid(&page->request,
-                                   "is a partial listing without a new continuation token", err);
+        return gm_response_invalid_error_set(
+            &page->request, "is a partial listing without a new continuation token", err);
     return page_visit(page, NULL, NULL, err);
 }
 

@@ -36,8 +36,8 @@ struct upload {
 static const struct gm_bytes nothing = {(const uint8_t *)"", 0};
 
 /* Returns a request about the upload as a whole, rather than about one part. */
-static struct gm_bucket_request whole_request(const struct upload *upload, const char *method,
-                                              const char *query)
+static struct gm_bucket_request upload_request_make(const struct upload *upload, const char *method,
+                                                    const char *query)
 {
     return (struct gm_bucket_request){
         .bucket = upload->bucket, .method = method, .object = upload->name, .query = query};
@@ -56,14 +56,14 @@ static enum gm_status upload_begin(struct upload *upload, struct gm_error *err)
     struct gm_xml root;
     gm_random_fill(mark, sizeof mark);
     gm_hex_encode(upload->mark, mark, sizeof mark);
-    struct gm_bucket_request request = whole_request(upload, "POST", "uploads=");
+    struct gm_bucket_request request = upload_request_make(upload, "POST", "uploads=");
     request.body = nothing;
     request.mark = upload->mark;
     enum gm_status status = gm_bucket_request_run(&request, err);
     if (status == GM_OK)
         status = gm_response_xml(&request, "InitiateMultipartUploadResult", &root, err);
     if (status == GM_OK && !id_read(upload, &root))
-        status = gm_response_invalid(&request, "has no valid <UploadId>", err);
+        status = gm_response_invalid_error_set(&request, "has no valid <UploadId>", err);
     gm_bucket_request_fini(&request);
     return status;
 }
@@ -136,7 +136,7 @@ static enum gm_status parts_send(struct upload *upload, struct gm_error *err)
    since an object of the same name and size may be an older one. */
 static bool is_complete(const struct upload *upload)
 {
-    struct gm_bucket_request request = whole_request(upload, "HEAD", NULL);
+    struct gm_bucket_request request = upload_request_make(upload, "HEAD", NULL);
     const bool complete = gm_bucket_request_run(&request, NULL) == GM_OK &&
                           strcmp(request.found_mark, upload->mark) == 0;
     gm_bucket_request_fini(&request);
@@ -151,7 +151,7 @@ static enum gm_status completion_try(const struct upload *upload, struct gm_byte
     char query[QUERY_SIZE];
     struct gm_xml root;
     (void)snprintf(query, sizeof query, "uploadId=%s", upload->id);
-    struct gm_bucket_request request = whole_request(upload, "POST", query);
+    struct gm_bucket_request request = upload_request_make(upload, "POST", query);
     request.body = list;
     request.slow = true;
     enum gm_status status = gm_bucket_request_run(&request, err);
@@ -189,7 +189,7 @@ static enum gm_status upload_abort(const struct upload *upload, struct gm_error 
 {
     char query[QUERY_SIZE];
     (void)snprintf(query, sizeof query, "uploadId=%s", upload->id);
-    struct gm_bucket_request request = whole_request(upload, "DELETE", query);
+    struct gm_bucket_request request = upload_request_make(upload, "DELETE", query);
     const enum gm_status status = gm_bucket_request_run(&request, err);
     gm_bucket_request_fini(&request);
     return status == GM_NOT_FOUND ? GM_OK : status;
@@ -250,7 +250,8 @@ static enum gm_status listed_uploads_abort(const struct gm_bucket_request *page,
         char key[GM_BUCKET_KEY_SIZE];
         struct upload upload = {.bucket = page->bucket};
         if (!gm_xml_text(&entry, "Key", key, sizeof key) || !id_read(&upload, &entry))
-            return gm_response_invalid(page, "lists an upload without a valid key and ID", err);
+            return gm_response_invalid_error_set(page, "lists an upload without a valid key and ID",
+                                                 err);
         upload.name = gm_bucket_key_file_name(page->bucket, key);
         if (upload.name != NULL) {
             GM_TRY(upload_abort(&upload, err));
@@ -275,7 +276,7 @@ static enum gm_status first_page_abort(struct gm_bucket *bucket, bool *more, str
     if (status == GM_OK)
         status = gm_response_xml(&page, "ListMultipartUploadsResult", &root, err);
     if (status == GM_OK)
-        status = gm_response_truncated(&page, &root, &truncated, err);
+        status = gm_response_truncated_flag_read(&page, &root, &truncated, err);
     if (status == GM_OK)
         status = listed_uploads_abort(&page, &root, &dropped, err);
     *more = truncated && dropped;

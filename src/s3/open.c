@@ -62,13 +62,13 @@ static enum gm_status url_parse(struct gm_bucket *bucket, const char *url, struc
 static enum gm_status endpoint_read(struct gm_bucket *bucket, struct gm_error *err)
 {
     char standard[128];
-    const char *style = gm_s3_setting("GRADMILL_S3_ADDRESSING", "path");
+    const char *style = gm_s3_env_or_default("GRADMILL_S3_ADDRESSING", "path");
     bucket->virtual_hosted = strcmp(style, "virtual") == 0;
     if (!bucket->virtual_hosted && strcmp(style, "path") != 0)
         return gm_error_set(err, GM_USAGE, "GRADMILL_S3_ADDRESSING: expected path or virtual");
     (void)snprintf(standard, sizeof standard, "https://s3.%s.amazonaws.com", bucket->region);
-    const char *url =
-        gm_s3_setting("AWS_ENDPOINT_URL_S3", gm_s3_setting("AWS_ENDPOINT_URL", standard));
+    const char *url = gm_s3_env_or_default("AWS_ENDPOINT_URL_S3",
+                                           gm_s3_env_or_default("AWS_ENDPOINT_URL", standard));
     return gm_endpoint_parse(url, bucket->name, bucket->virtual_hosted, &bucket->endpoint)
                ? GM_OK
                : gm_error_set(err, GM_USAGE, "AWS_ENDPOINT_URL: expected https://HOST");
@@ -77,7 +77,8 @@ static enum gm_status endpoint_read(struct gm_bucket *bucket, struct gm_error *e
 static enum gm_status settings_read(struct gm_bucket *bucket, struct gm_error *err)
 {
     struct gm_credentials keys;
-    bucket->region = gm_s3_setting("AWS_REGION", gm_s3_setting("AWS_DEFAULT_REGION", "us-east-1"));
+    bucket->region =
+        gm_s3_env_or_default("AWS_REGION", gm_s3_env_or_default("AWS_DEFAULT_REGION", "us-east-1"));
     if (!gm_s3_is_plain(bucket->region, REGION_MAX))
         return gm_error_set(err, GM_USAGE, "AWS_REGION: names no region");
     GM_TRY(gm_credentials_load(&keys, err));

@@ -52,7 +52,7 @@ static void header_copy(const char *line, size_t end, const char *name, char *ou
         out[0] = '\0';
 }
 
-static size_t header_take(char *line, size_t size, size_t count, void *ctx)
+static size_t response_header_parse(char *line, size_t size, size_t count, void *ctx)
 {
     struct gm_bucket_request *request = ctx;
     header_copy(line, size * count, "etag:", request->etag, sizeof request->etag);
@@ -63,7 +63,8 @@ static size_t header_take(char *line, size_t size, size_t count, void *ctx)
 
 /* Times out a slow request. libcurl's low-speed limit cannot do this, because a space every few
    seconds is less than 1 byte/s. */
-static int slow_is_overdue(void *ctx, int64_t total, int64_t now, int64_t up_total, int64_t up)
+static int slow_request_has_timed_out(void *ctx, int64_t total, int64_t now, int64_t up_total,
+                                      int64_t up)
 {
     const struct gm_bucket_request *request = ctx;
     const uint64_t now_ns = gm_clock_monotonic_ns();
@@ -79,7 +80,8 @@ static void timeouts_set(struct gm_bucket_request *request)
     request->begun_ns = request->heard_ns = gm_clock_monotonic_ns();
     (void)curl->curl_easy_setopt(request->handle, GM_CURL_CONNECTTIMEOUT, (long)CONNECT_S);
     if (request->slow) {
-        (void)curl->curl_easy_setopt(request->handle, GM_CURL_XFERINFOFUNCTION, slow_is_overdue);
+        (void)curl->curl_easy_setopt(request->handle, GM_CURL_XFERINFOFUNCTION,
+                                     slow_request_has_timed_out);
         (void)curl->curl_easy_setopt(request->handle, GM_CURL_XFERINFODATA, request);
         (void)curl->curl_easy_setopt(request->handle, GM_CURL_NOPROGRESS, 0L);
     } else {
@@ -111,7 +113,7 @@ static enum gm_status curl_handle_prepare(struct gm_bucket_request *request, con
             return gm_error_set(&request->err, GM_NO_MEMORY, "not enough memory");
     }
     (void)bucket->curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, response_body_receive);
-    (void)bucket->curl.curl_easy_setopt(handle, GM_CURL_HEADERFUNCTION, header_take);
+    (void)bucket->curl.curl_easy_setopt(handle, GM_CURL_HEADERFUNCTION, response_header_parse);
     (void)bucket->curl.curl_easy_setopt(handle, GM_CURL_NOSIGNAL, 1L);
     timeouts_set(request);
     return GM_OK;
@@ -188,7 +190,7 @@ static void outcome_set(struct gm_bucket_request *request, int code)
     (void)bucket->curl.curl_easy_getinfo(request->handle, GM_CURL_INFO_RESPONSE_CODE, &http);
     gm_buf_append(&request->answer, "", 1);
     if (request->answer.status != GM_OK)
-        (void)gm_response_invalid(request, "is too long", &request->err);
+        (void)gm_response_invalid_error_set(request, "is too long", &request->err);
     else if (code != 0)
         (void)gm_error_set(&request->err, GM_IO, "%s: %s", bucket->endpoint.origin,
                            bucket->curl.curl_easy_strerror(

@@ -11,8 +11,8 @@ static enum gm_status object_url_prepend(const struct gm_bucket_request *request
                        request->object != NULL ? request->object : "");
 }
 
-enum gm_status gm_response_invalid(const struct gm_bucket_request *request, const char *problem,
-                                   struct gm_error *err)
+enum gm_status gm_response_invalid_error_set(const struct gm_bucket_request *request,
+                                             const char *problem, struct gm_error *err)
 {
     return object_url_prepend(request, gm_error_set(err, GM_IO, "the store's response %s", problem),
                               err);
@@ -86,7 +86,8 @@ void gm_response_status_set(struct gm_bucket_request *request, long http)
     if (http / 100 != 2 || (request->to != NULL && http != 200))
         failure_set(request, http);
     else if (strcmp(request->method, "PUT") == 0 && request->etag[0] == '\0')
-        (void)gm_response_invalid(request, "to an upload has no usable ETag", &request->err);
+        (void)gm_response_invalid_error_set(request, "to an upload has no usable ETag",
+                                            &request->err);
     else
         request->err.status = GM_OK;
 }
@@ -103,17 +104,17 @@ enum gm_status gm_response_xml(struct gm_bucket_request *request, const char *ro
         return gm_error_set(err, GM_IO, "%s", request->err.text);
     }
     (void)snprintf(problem, sizeof problem, "is not a complete <%s> document", root_name);
-    return gm_response_invalid(request, problem, err);
+    return gm_response_invalid_error_set(request, problem, err);
 }
 
-enum gm_status gm_response_truncated(const struct gm_bucket_request *request,
-                                     const struct gm_xml *root, bool *truncated,
-                                     struct gm_error *err)
+enum gm_status gm_response_truncated_flag_read(const struct gm_bucket_request *request,
+                                               const struct gm_xml *root, bool *truncated,
+                                               struct gm_error *err)
 {
     char text[8];
     (void)gm_xml_text(root, "IsTruncated", text, sizeof text);
     *truncated = strcmp(text, "true") == 0;
     return *truncated || strcmp(text, "false") == 0
                ? GM_OK
-               : gm_response_invalid(request, "has no valid <IsTruncated>", err);
+               : gm_response_invalid_error_set(request, "has no valid <IsTruncated>", err);
 }

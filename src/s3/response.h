@@ -14,11 +14,11 @@ enum gm_status gm_response_xml(struct gm_bucket_request *request, const char *ro
                                struct gm_xml *root, struct gm_error *err) GM_MUST_USE;
 /* Sets `truncated` if another page of the listing follows this one. Returns GM_IO if the response
    does not say. */
-enum gm_status gm_response_truncated(const struct gm_bucket_request *request,
-                                     const struct gm_xml *root, bool *truncated,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_response_truncated_flag_read(const struct gm_bucket_request *request,
+                                               const struct gm_xml *root, bool *truncated,
+                                               struct gm_error *err) GM_MUST_USE;
 /* Returns GM_IO, with a message that names the request and what is wrong with its response. */
-enum gm_status gm_response_invalid(const struct gm_bucket_request *request, const char *problem,
-                                   struct gm_error *err);
+enum gm_status gm_response_invalid_error_set(const struct gm_bucket_request *request,
+                                             const char *problem, struct gm_error *err);
 
 #endif

@@ -13,7 +13,7 @@ static bool starts_with(const char *text, const char *start)
 }
 
 /* Skips blanks, comments and the XML declaration. */
-static const char *filler_skip(const char *at)
+static const char *blanks_and_comments_skip(const char *at)
 {
     for (;;) {
         at += strspn(at, blanks);
@@ -29,7 +29,7 @@ static const char *filler_skip(const char *at)
 static const char *tag_find(const char *at)
 {
     do
-        at = filler_skip(at + strcspn(at, "<"));
+        at = blanks_and_comments_skip(at + strcspn(at, "<"));
     while (*at != '<' && *at != '\0');
     return at;
 }
@@ -65,7 +65,8 @@ bool gm_xml_parse(const char *text, struct gm_xml *root)
 {
     if (starts_with(text, "\xef\xbb\xbf")) /* a byte order mark */
         text += 3;
-    return element_read(filler_skip(text), 0, root) && *filler_skip(root->end) == '\0';
+    return element_read(blanks_and_comments_skip(text), 0, root) &&
+           *blanks_and_comments_skip(root->end) == '\0';
 }
 
 bool gm_xml_is(const struct gm_xml *element, const char *name)

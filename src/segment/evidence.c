@@ -22,25 +22,25 @@ struct check {
     bool own_fault;
 };
 
-static enum gm_status untrusted(struct gm_error *err, const char *text)
+static enum gm_status untrusted_error_set(struct gm_error *err, const char *text)
 {
     return gm_error_set(err, GM_UNTRUSTED, "%s", text);
 }
 
 /* Returns the step's number as the job file counts steps, which differs from the recipe's under
    DiLoCo. */
-static uint32_t job_step(const struct gm_evidence_case *evidence)
+static uint32_t job_step_number(const struct gm_evidence_case *evidence)
 {
     return gm_diloco_job_step(evidence->recipe, evidence->query.step);
 }
 
 /* Returns whether zeros in the forward pass may be honest. A new LoRA adapter has zeros until its
    first update, which a warmup may put off by a step. */
-static bool may_have_zeros(const struct gm_evidence_case *evidence)
+static bool may_have_honest_zeros(const struct gm_evidence_case *evidence)
 {
     const struct gm_recipe *recipe = evidence->recipe;
     return recipe->fed ? recipe->fed == GM_FED_ROWS_AND_PROMPTS && recipe->feed.update_count <= 1
-                       : job_step(evidence) <= 1;
+                       : job_step_number(evidence) <= 1;
 }
 
 /* Checks that the attestation is the one that the worker committed to, and agrees with the manifest
@@ -51,12 +51,12 @@ static enum gm_status attestation_check(const struct check *c, uint32_t task,
     const struct gm_work *work = &audit->attestation->work;
     struct gm_hash outputs;
     if (!gm_key_public_equal(&audit->attestation->worker, &c->evidence->worker))
-        return untrusted(err, "the attestation is signed by another key");
+        return untrusted_error_set(err, "the attestation is signed by another key");
     GM_TRY(gm_audit_case_check(audit, err));
     GM_TRY(gm_manifest_outputs_root(&c->manifest, task, &outputs, err));
     if (work->status != GM_WORK_DONE || !gm_hash_equal(&outputs, &work->outputs_root) ||
-        !gm_hash_equal(gm_manifest_trace(&c->manifest, task), &work->trace_root))
-        return untrusted(err, "the attestation contradicts the committed step");
+        !gm_hash_equal(gm_manifest_task_trace_root(&c->manifest, task), &work->trace_root))
+        return untrusted_error_set(err, "the attestation contradicts the committed step");
     return GM_OK;
 }
 
@@ -73,7 +73,7 @@ static enum gm_status answer_token_check(const struct gm_audit_case *audit,
         memcmp(token.lease, attestation->work.lease, sizeof token.lease) != 0 ||
         !gm_hash_equal(&token.challenge, &challenge) || !gm_hash_equal(&token.root, &root) ||
         token.size_bytes != part->answer.size_bytes)
-        return untrusted(err, "the worker has not signed this answer to this challenge");
+        return untrusted_error_set(err, "the worker has not signed this answer to this challenge");
     return GM_OK;
 }
 
@@ -120,10 +120,10 @@ static enum gm_status part_check(struct check *c, uint32_t index, const struct g
     c->out->outcome = result.outcome;
     c->out->tile_count += result.tile_count;
     c->out->idle |= result.idle_forward && query->kind == GM_QUERY_AUDIT &&
-                    !may_have_zeros(c->evidence) &&
+                    !may_have_honest_zeros(c->evidence) &&
                     (kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE);
-    (void)snprintf(c->out->text, sizeof c->out->text, "step %u, %s: %.400s", job_step(c->evidence),
-                   gm_task_kind_name(kind), result.text);
+    (void)snprintf(c->out->text, sizeof c->out->text, "step %u, %s: %.400s",
+                   job_step_number(c->evidence), gm_task_kind_name(kind), result.text);
     return GM_OK;
 }
 
@@ -151,14 +151,14 @@ static enum gm_status evidence_bytes_check(struct check *c, struct gm_bytes byte
             return GM_OK;
     }
     (void)snprintf(c->out->text, sizeof c->out->text, "step %u: %u tiles are right",
-                   job_step(c->evidence), c->out->tile_count);
+                   job_step_number(c->evidence), c->out->tile_count);
     GM_TRY(gm_cbor_end(&c->reader));
     return gm_cbor_read_done(&c->reader);
 }
 
 /* Decodes the query's challenges. The broker made them itself, so an error here says nothing about
    the worker. */
-static enum gm_status challenges_open(struct check *c, struct gm_error *err)
+static enum gm_status challenge_tokens_decode(struct check *c, struct gm_error *err)
 {
     const struct gm_evidence_case *evidence = c->evidence;
     const struct gm_query *query = &evidence->query;
@@ -189,7 +189,7 @@ static enum gm_status lengths_check(const struct gm_recipe *recipe, struct gm_by
     const enum gm_status status =
         known->read(known->ctx, &slice->root, 0, prompts, prompts_bytes, err);
     if (status == GM_OK) {
-        gm_lengths_count(recipe, prompts, answers.data, lengths);
+        gm_lengths_compute_from_answers(recipe, prompts, answers.data, lengths);
         *fit = memcmp(lengths, recipe->feed.lengths, lengths_bytes) == 0;
     }
     gm_mem_free(prompts);
@@ -206,7 +206,8 @@ static enum gm_status answers_check(const struct gm_evidence_case *evidence, str
     if (committed && evidence->recipe->feed.lengths != NULL)
         GM_TRY(lengths_check(evidence->recipe, bytes, known, &fit, err));
     out->outcome = fit ? GM_AUDIT_RIGHT : GM_AUDIT_UNANSWERED;
-    (void)snprintf(out->text, sizeof out->text, "step %u: the answers %s", job_step(evidence),
+    (void)snprintf(out->text, sizeof out->text, "step %u: the answers %s",
+                   job_step_number(evidence),
                    fit         ? "are the committed ones"
                    : committed ? "do not have the committed lengths"
                                : "are not the committed ones");
@@ -223,19 +224,19 @@ enum gm_status gm_evidence_check(const struct gm_evidence_case *evidence, struct
     *out = (struct gm_evidence_result){.outcome = GM_AUDIT_RIGHT};
     if (evidence->query.kind == GM_QUERY_ANSWERS)
         return answers_check(evidence, bytes, known, out, err);
-    GM_TRY(challenges_open(&c, err));
+    GM_TRY(challenge_tokens_decode(&c, err));
     const enum gm_status status = evidence_bytes_check(&c, bytes, &story);
     if (status != GM_OK) {
         proof->size_bytes = proof_bytes;
         if (status == GM_NO_MEMORY || c.own_fault)
             return gm_error_set(err, status, "%s", story.text);
         out->outcome = GM_AUDIT_UNANSWERED;
-        (void)snprintf(out->text, sizeof out->text, "step %u: %.400s", job_step(evidence),
+        (void)snprintf(out->text, sizeof out->text, "step %u: %.400s", job_step_number(evidence),
                        story.text);
     }
     out->idle &= out->outcome == GM_AUDIT_RIGHT;
     if (out->outcome == GM_AUDIT_RIGHT && c.limited)
         return gm_error_set(err, GM_LIMIT, "step %u: a challenge exceeds the limits of an audit",
-                            job_step(evidence));
+                            job_step_number(evidence));
     return GM_OK;
 }

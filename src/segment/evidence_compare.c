@@ -100,7 +100,7 @@ static enum gm_status records_read(const struct gm_answer_shape *shape, struct s
     const enum gm_status status = gm_trace_root(records, shape->root_count, &root, &side->story);
     gm_mem_free(records);
     GM_TRY(status);
-    if (!gm_hash_equal(&root, gm_manifest_trace(&side->manifest, task)))
+    if (!gm_hash_equal(&root, gm_manifest_task_trace_root(&side->manifest, task)))
         return GM_UNTRUSTED;
     return outputs_check(shape, side, task);
 }
@@ -147,8 +147,8 @@ static bool record_differs(const struct comparison *c, gm_value value)
 /* Tries one differing output of an operation whose operands agree. An output may take another as
    given, as attention's result takes its softmax statistics. If that other one differs, this output
    could be right on both sides, and is skipped. */
-static enum gm_status output_try(struct comparison *c, struct gm_query_place place,
-                                 const bool *differs, struct gm_error *err)
+static enum gm_status output_dispute_try(struct comparison *c, struct gm_query_place place,
+                                         const bool *differs, struct gm_error *err)
 {
     const struct gm_program *program = c->shape.view.program;
     const gm_value value = program->nodes[place.node].output_first + place.output;
@@ -186,8 +186,8 @@ static bool differing_outputs_mark(const struct comparison *c, uint32_t index, b
     return operands;
 }
 
-static enum gm_status inputs_mark(const struct comparison *c, uint32_t task, bool *differs,
-                                  struct gm_error *err)
+static enum gm_status differing_inputs_mark(const struct comparison *c, uint32_t task,
+                                            bool *differs, struct gm_error *err)
 {
     struct gm_task a, b;
     GM_TRY(gm_manifest_task(&c->sides[0].manifest, task, &a, err));
@@ -209,7 +209,7 @@ static enum gm_status first_differing_value_find(struct comparison *c, uint32_t 
     bool *differs = gm_mem_new(program->value_count, sizeof *differs);
     if (differs == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "evidence: not enough memory");
-    enum gm_status status = inputs_mark(c, task, differs, err);
+    enum gm_status status = differing_inputs_mark(c, task, differs, err);
     for (uint32_t i = 0; i < program->node_count && status == GM_OK && !c->out->found; i++) {
         const struct gm_node *node = &program->nodes[i];
         if (differing_outputs_mark(c, i, differs))
@@ -217,7 +217,8 @@ static enum gm_status first_differing_value_find(struct comparison *c, uint32_t 
         for (uint32_t j = 0;
              j < gm_op_find(node->op)->output_count && status == GM_OK && !c->out->found; j++) {
             if (gm_audit_committed(program, i, j) && differs[node->output_first + j])
-                status = output_try(c, (struct gm_query_place){task, i, j, 0}, differs, err);
+                status =
+                    output_dispute_try(c, (struct gm_query_place){task, i, j, 0}, differs, err);
         }
     }
     gm_mem_free(differs);
@@ -276,7 +277,7 @@ static enum gm_status chunks_compare(struct comparison *c, struct gm_error *err)
 
 /* ---- one round of a dispute ---- */
 
-static enum gm_status side_end(struct side *side)
+static enum gm_status side_reader_end_check(struct side *side)
 {
     GM_TRY(gm_cbor_end(&side->reader));
     return gm_cbor_read_done(&side->reader);
@@ -295,7 +296,7 @@ static enum gm_status round_compare(struct comparison *c, const struct gm_bytes 
                                                     : chunks_compare(c, err));
     for (int i = 0; i < 2; i++) {
         if (c->out->valid[i])
-            GM_TRY(side_validity_update(c, i, side_end(&c->sides[i]), err));
+            GM_TRY(side_validity_update(c, i, side_reader_end_check(&c->sides[i]), err));
     }
     return GM_OK;
 }

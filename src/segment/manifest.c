@@ -50,14 +50,14 @@ static size_t root_count(const struct gm_recipe *recipe, uint32_t step)
     return gm_manifest_task_root_index(recipe, step, gm_segment_task_count(recipe, step));
 }
 
-const struct gm_hash *gm_manifest_trace(const struct gm_manifest *manifest, uint32_t task)
+const struct gm_hash *gm_manifest_task_trace_root(const struct gm_manifest *manifest, uint32_t task)
 {
     return manifest->roots + gm_manifest_task_root_index(manifest->recipe, manifest->step, task);
 }
 
 static const struct gm_hash *manifest_outputs(const struct gm_manifest *manifest, uint32_t task)
 {
-    return gm_manifest_trace(manifest, task) + 1;
+    return gm_manifest_task_trace_root(manifest, task) + 1;
 }
 
 const struct gm_hash *gm_manifest_state_after(const struct gm_manifest *manifest)
@@ -85,7 +85,7 @@ static struct after state_after_ranges(const struct gm_manifest *manifest)
                           {recipe->state_count, weight_count(recipe)}};
 }
 
-uint32_t gm_manifest_roots_after(const struct gm_manifest *manifest, struct gm_hash *out)
+uint32_t gm_manifest_end_state_roots_copy(const struct gm_manifest *manifest, struct gm_hash *out)
 {
     const struct after after = state_after_ranges(manifest);
     memcpy(out, after.roots[0], after.counts[0] * sizeof *out);
@@ -135,8 +135,8 @@ static enum gm_status reduce_or_update_task(const struct gm_manifest *manifest,
     return status;
 }
 
-static enum gm_status pack_task(const struct gm_manifest *manifest, struct gm_task_id id,
-                                struct gm_task *out)
+static enum gm_status pack_task_make(const struct gm_manifest *manifest, struct gm_task_id id,
+                                     struct gm_task *out)
 {
     const struct gm_recipe *recipe = manifest->recipe;
     struct gm_hash *tensors = gm_mem_new(gm_diloco_pack_count(recipe), sizeof *tensors);
@@ -150,8 +150,8 @@ static enum gm_status pack_task(const struct gm_manifest *manifest, struct gm_ta
     return status;
 }
 
-static enum gm_status rollout_task(const struct gm_manifest *manifest, uint32_t task,
-                                   const struct gm_hash *state, struct gm_task *out)
+static enum gm_status rollout_task_make(const struct gm_manifest *manifest, uint32_t task,
+                                        const struct gm_hash *state, struct gm_task *out)
 {
     const struct gm_recipe *recipe = manifest->recipe;
     struct gm_hash *tensors = gm_mem_new(1 + recipe->param_count, sizeof *tensors);
@@ -176,9 +176,9 @@ enum gm_status gm_manifest_task(const struct gm_manifest *manifest, uint32_t tas
     const enum gm_status status =
         id.kind == GM_TASK_REDUCE || id.kind == GM_TASK_UPDATE
             ? reduce_or_update_task(manifest, id, out)
-        : id.kind == GM_TASK_PACK ? pack_task(manifest, id, out)
+        : id.kind == GM_TASK_PACK ? pack_task_make(manifest, id, out)
         : id.kind == GM_TASK_EVALUATE && recipe->fed
-            ? rollout_task(manifest, task, state, out)
+            ? rollout_task_make(manifest, task, state, out)
             : gm_graph_task(recipe, manifest->programs, id, state, recipe->param_count, out);
     if (status != GM_OK)
         return gm_error_set(err, status, "step %u: the %s task cannot be made", manifest->step,
@@ -254,7 +254,8 @@ static struct gm_hash rollouts_hash(const struct gm_manifest *manifest, uint32_t
     return gm_blake3_final(&hasher);
 }
 
-static void rollouts_commit(const struct gm_manifest *manifest, struct gm_step_commit *commit)
+static void commitment_rollouts_fill(const struct gm_manifest *manifest,
+                                     struct gm_step_commit *commit)
 {
     const struct gm_hash witness = rollouts_hash(manifest, GM_ROLLOUT_SUMS, 1);
     commit->validation[0] = gm_load_u32(witness.bytes);
@@ -280,14 +281,15 @@ static bool output_root(const struct gm_recipe *recipe, const uint8_t *blob, uin
     static const uint8_t zeros[GM_TILE_BYTES];
     const uint64_t rows = recipe->evaluate[0].count,
                    row_bytes = recipe->tokens_per_sample * sizeof(uint32_t),
-                   used_bytes = gm_lengths_positions(recipe, task) * sizeof(uint32_t);
+                   used_bytes = gm_lengths_task_seq_length(recipe, task) * sizeof(uint32_t);
     const uint8_t *row = blob + gm_feed_output_at(recipe, task, output);
     struct gm_blake3 hasher;
     bool filled = true;
     gm_blake3_init(&hasher);
     for (uint64_t i = 0; i < rows; i++, row += row_bytes) {
         gm_blake3_update(&hasher, row, used_bytes);
-        filled &= is_filled(row + used_bytes, row_bytes - used_bytes, gm_feed_output_fill(output));
+        filled &= is_filled(row + used_bytes, row_bytes - used_bytes,
+                            gm_feed_output_padding_byte(output));
     }
     gm_blake3_update(&hasher, zeros,
                      (GM_TILE_BYTES - rows * used_bytes % GM_TILE_BYTES) % GM_TILE_BYTES);
@@ -314,7 +316,7 @@ bool gm_manifest_answers_match(const struct gm_recipe *recipe, const struct gm_s
            gm_hash_equal(&found[1], &fed->results);
 }
 
-struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest)
+struct gm_step_commit gm_manifest_commitment_make(const struct gm_manifest *manifest)
 {
     const struct gm_recipe *recipe = manifest->recipe;
     const uint32_t inputs = gm_manifest_input_count(recipe, manifest->step);
@@ -330,7 +332,7 @@ struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest)
                                        ? validation_loss_bits(manifest, after)
                                        : GM_STEP_NO_LOSS;
     if (recipe->fed)
-        rollouts_commit(manifest, &commit);
+        commitment_rollouts_fill(manifest, &commit);
     return commit;
 }
 
@@ -425,7 +427,7 @@ static bool input_state_matches(const struct gm_manifest *manifest, const struct
 static enum gm_status manifest_check(const struct gm_manifest *manifest,
                                      const struct gm_evidence_case *evidence, struct gm_error *err)
 {
-    const struct gm_step_commit commit = gm_manifest_commit(manifest);
+    const struct gm_step_commit commit = gm_manifest_commitment_make(manifest);
     if (!input_state_matches(manifest, &evidence->before))
         return gm_error_set(err, GM_UNTRUSTED, "the step began with another state");
     if (!gm_hash_equal(&commit.trace, &evidence->commit.trace))

@@ -39,13 +39,14 @@ uint32_t gm_manifest_input_count(const struct gm_recipe *recipe, uint32_t step);
 /* Returns the index of a task's first root. If `task` is the number of tasks, that is the number of
    all roots. */
 size_t gm_manifest_task_root_index(const struct gm_recipe *recipe, uint32_t step, uint32_t task);
-const struct gm_hash *gm_manifest_trace(const struct gm_manifest *manifest, uint32_t task);
+const struct gm_hash *gm_manifest_task_trace_root(const struct gm_manifest *manifest,
+                                                  uint32_t task);
 /* Returns the roots of the update task's outputs. The step must have an update. */
 const struct gm_hash *gm_manifest_state_after(const struct gm_manifest *manifest);
 
 /* Writes the roots of the state after the step, from which the commit's gm_state_root is made.
    Returns their count, which is at most gm_manifest_input_count. */
-uint32_t gm_manifest_roots_after(const struct gm_manifest *manifest, struct gm_hash *out);
+uint32_t gm_manifest_end_state_roots_copy(const struct gm_manifest *manifest, struct gm_hash *out);
 
 const struct gm_program *gm_manifest_program(const struct gm_manifest *manifest, uint32_t task);
 /* Rebuilds one task of the step. On success, the caller frees it with gm_task_fini. */
@@ -61,7 +62,7 @@ bool gm_manifest_answers_match(const struct gm_recipe *recipe, const struct gm_s
                                struct gm_bytes blob);
 
 /* Returns the step's commit as derived from the manifest, without the attestations. */
-struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest);
+struct gm_step_commit gm_manifest_commitment_make(const struct gm_manifest *manifest);
 
 /* Encodes the manifest as the start of the evidence, in which `part_count` more items follow. */
 void gm_manifest_encode(const struct gm_manifest *manifest, uint32_t part_count,

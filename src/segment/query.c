@@ -62,8 +62,8 @@ static bool value_exists(const struct gm_program *program, const struct gm_query
            gm_audit_committed(program, place->node, place->output);
 }
 
-static bool query_fits(const struct gm_query *query, const struct gm_recipe *recipe,
-                       const struct gm_recipe_programs *programs)
+static bool query_is_valid_for_recipe(const struct gm_query *query, const struct gm_recipe *recipe,
+                                      const struct gm_recipe_programs *programs)
 {
     const bool challenges = query->kind == GM_QUERY_AUDIT || query->kind == GM_QUERY_TILE;
     if (query->step >= recipe->step_count || challenges != (query->challenge_count > 0))
@@ -85,7 +85,7 @@ static bool query_fits(const struct gm_query *query, const struct gm_recipe *rec
 enum gm_status gm_query_check(const struct gm_query *query, const struct gm_recipe *recipe,
                               const struct gm_recipe_programs *programs, struct gm_error *err)
 {
-    if (!query_fits(query, recipe, programs))
+    if (!query_is_valid_for_recipe(query, recipe, programs))
         return gm_error_set(err, GM_INVALID, "the query does not fit step %u", query->step);
     return GM_OK;
 }

@@ -215,7 +215,7 @@ uint32_t gm_segment_first_gradient(const struct gm_recipe *recipe, uint32_t step
     return evaluations_before(recipe, step);
 }
 
-static uint64_t saturated(wide value)
+static uint64_t clamp_to_u64(wide value)
 {
     return value > UINT64_MAX ? UINT64_MAX : (uint64_t)value;
 }
@@ -224,15 +224,15 @@ struct gm_segment_cost gm_segment_cost(const struct gm_recipe *recipe,
                                        const struct gm_recipe_programs *programs)
 {
     if (recipe->fed) {
-        const struct gm_feed_cost fed = gm_feed_cost(recipe, programs);
+        const struct gm_feed_cost fed = gm_feed_cost_compute(recipe, programs);
         const struct gm_feed largest = gm_feed_largest(recipe);
         return (struct gm_segment_cost){.step_flops = gm_feed_flops(&fed, &largest, true),
                                         .fed = fed};
     }
     const wide task_flops = programs->evaluate == NULL ? 0 : gm_program_flops(programs->evaluate);
-    return (struct gm_segment_cost){.step_flops = gm_graph_step_flops(recipe, programs),
-                                    .evaluate_flops =
-                                        saturated(task_flops * gm_evaluation_task_count(recipe))};
+    return (struct gm_segment_cost){
+        .step_flops = gm_graph_step_flops(recipe, programs),
+        .evaluate_flops = clamp_to_u64(task_flops * gm_evaluation_task_count(recipe))};
 }
 
 /* Returns the number of evaluations in all steps before `step`. */
@@ -248,24 +248,25 @@ uint64_t gm_segment_flops(const struct gm_recipe *recipe, struct gm_segment_cost
                           uint32_t first, uint32_t count)
 {
     if (!gm_segment_step_trains(recipe, first))
-        return saturated((wide)(cost.evaluate_flops == 0 ? 1 : cost.evaluate_flops) * count);
+        return clamp_to_u64((wide)(cost.evaluate_flops == 0 ? 1 : cost.evaluate_flops) * count);
     const uint64_t evaluations =
         evaluations_until(recipe, first + count) - evaluations_until(recipe, first);
-    return saturated((wide)cost.step_flops * count + (wide)cost.evaluate_flops * evaluations);
+    return clamp_to_u64((wide)cost.step_flops * count + (wide)cost.evaluate_flops * evaluations);
 }
 
 /* ---- commits ---- */
 
 enum { HEAD_BYTES_MAX = GM_STEP_COMMIT_HEAD_BYTES + GM_STEP_FED_BYTES };
 
-void gm_step_fed_store(const struct gm_step_fed *fed, uint8_t out[static GM_STEP_FED_BYTES])
+void gm_step_feed_record_encode(const struct gm_step_fed *fed,
+                                uint8_t out[static GM_STEP_FED_BYTES])
 {
     gm_feed_store(&fed->feed, out);
     memcpy(out + GM_FEED_ENCODED_BYTES, fed->answers.bytes, GM_HASH_SIZE);
     memcpy(out + GM_FEED_ENCODED_BYTES + GM_HASH_SIZE, fed->results.bytes, GM_HASH_SIZE);
 }
 
-struct gm_step_fed gm_step_fed_load(const uint8_t bytes[static GM_STEP_FED_BYTES])
+struct gm_step_fed gm_step_feed_record_decode(const uint8_t bytes[static GM_STEP_FED_BYTES])
 {
     struct gm_step_fed fed = {.feed = gm_feed_load(bytes)};
     memcpy(fed.answers.bytes, bytes + GM_FEED_ENCODED_BYTES, GM_HASH_SIZE);
@@ -273,7 +274,7 @@ struct gm_step_fed gm_step_fed_load(const uint8_t bytes[static GM_STEP_FED_BYTES
     return fed;
 }
 
-static struct gm_bytes lengths_of(const struct gm_feed *feed)
+static struct gm_bytes feed_answer_lengths_view(const struct gm_feed *feed)
 {
     return (struct gm_bytes){feed->lengths, feed->lengths != NULL ? (size_t)GM_LENGTHS_HEAD_BYTES +
                                                                         feed->rollout_count
@@ -288,7 +289,7 @@ static struct gm_hash hash_with_lengths(const char *context, const void *bytes, 
     gm_blake3_init_derive(&hasher, context);
     gm_blake3_update(&hasher, bytes, size_bytes);
     if (feed->lengths != NULL)
-        gm_blake3_update(&hasher, feed->lengths, lengths_of(feed).size_bytes);
+        gm_blake3_update(&hasher, feed->lengths, feed_answer_lengths_view(feed).size_bytes);
     return gm_blake3_final(&hasher);
 }
 
@@ -302,7 +303,8 @@ struct gm_step_fed gm_step_fed_stored_form(const struct gm_step_fed *fed)
 }
 
 /* Serializes a commit without the answers' lengths and the attestations, and returns the size. */
-static size_t head_store(const struct gm_step_commit *commit, uint8_t out[static HEAD_BYTES_MAX])
+static size_t commit_header_encode(const struct gm_step_commit *commit,
+                                   uint8_t out[static HEAD_BYTES_MAX])
 {
     memcpy(out, commit->trace.bytes, GM_HASH_SIZE);
     memcpy(out + GM_HASH_SIZE, commit->state.bytes, GM_HASH_SIZE);
@@ -310,15 +312,16 @@ static size_t head_store(const struct gm_step_commit *commit, uint8_t out[static
     gm_store_u32(out, commit->loss);
     gm_store_u32(out + 4, commit->validation[0]);
     gm_store_u32(out + 8, commit->validation[1]);
-    gm_step_fed_store(&commit->fed, out + 12);
+    gm_step_feed_record_encode(&commit->fed, out + 12);
     return gm_feed_exists(&commit->fed.feed) ? HEAD_BYTES_MAX : GM_STEP_COMMIT_HEAD_BYTES;
 }
 
 void gm_step_commit_encode(const struct gm_step_commit *commit, struct gm_buf *out)
 {
     uint8_t head[HEAD_BYTES_MAX];
-    gm_buf_append(out, head, head_store(commit, head));
-    gm_buf_append(out, commit->fed.feed.lengths, lengths_of(&commit->fed.feed).size_bytes);
+    gm_buf_append(out, head, commit_header_encode(commit, head));
+    gm_buf_append(out, commit->fed.feed.lengths,
+                  feed_answer_lengths_view(&commit->fed.feed).size_bytes);
     gm_buf_append(out, commit->attestations, commit->task_count * sizeof *commit->attestations);
 }
 
@@ -329,7 +332,7 @@ enum gm_status gm_step_commit_decode_next(const struct gm_recipe *recipe, uint32
     const size_t head_bytes = recipe->fed ? HEAD_BYTES_MAX : GM_STEP_COMMIT_HEAD_BYTES;
     struct gm_step_fed fed = {.feed = {0}};
     if (recipe->fed && bytes->size_bytes >= head_bytes)
-        fed = gm_step_fed_load(bytes->data + GM_STEP_COMMIT_HEAD_BYTES);
+        fed = gm_step_feed_record_decode(bytes->data + GM_STEP_COMMIT_HEAD_BYTES);
     GM_TRY(recipe->fed ? gm_feed_check(recipe, &fed.feed, err) : GM_OK);
     const struct gm_recipe own = gm_feed_recipe(recipe, &fed.feed);
     const uint32_t task_count = gm_segment_task_count(&own, step);
@@ -369,21 +372,21 @@ struct gm_hash gm_segment_chain_add(const struct gm_hash *chain,
     uint8_t text[GM_HASH_SIZE + HEAD_BYTES_MAX];
     memcpy(text, chain->bytes, GM_HASH_SIZE);
     return hash_with_lengths(CHAIN_CONTEXT, text,
-                             GM_HASH_SIZE + head_store(commit, text + GM_HASH_SIZE),
+                             GM_HASH_SIZE + commit_header_encode(commit, text + GM_HASH_SIZE),
                              &commit->fed.feed);
 }
 
-struct gm_segment_head gm_segment_head_add(const struct gm_segment *segment,
-                                           const struct gm_segment_cost *cost,
-                                           const struct gm_segment_head *head,
-                                           const struct gm_step_commit *commit)
+struct gm_segment_head gm_segment_head_after_step(const struct gm_segment *segment,
+                                                  const struct gm_segment_cost *cost,
+                                                  const struct gm_segment_head *head,
+                                                  const struct gm_step_commit *commit)
 {
     const uint64_t flops =
         gm_feed_flops(&cost->fed, &commit->fed.feed, segment->purpose == GM_SEGMENT_TRAIN);
     return (struct gm_segment_head){.count = head->count + 1,
                                     .chain = gm_segment_chain_add(&head->chain, commit),
                                     .state = commit->state,
-                                    .fed_flops = saturated((wide)head->fed_flops + flops),
+                                    .fed_flops = clamp_to_u64((wide)head->fed_flops + flops),
                                     .last_flops = flops};
 }
 
@@ -496,11 +499,10 @@ static uint32_t gradient_or_rollout_draw(const struct gm_recipe *recipe,
     return gm_segment_task_count(recipe, step) - 1 - later;
 }
 
-struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
-                                       const struct gm_recipe *recipe, struct gm_segment_cost cost,
-                                       const struct gm_feed *feed,
-                                       const struct gm_segment_head *head,
-                                       const uint8_t nonce[static GM_TOKEN_NONCE_BYTES])
+struct gm_segment_draw gm_segment_audited_tasks_draw(
+    const struct gm_segment *segment, const struct gm_recipe *recipe, struct gm_segment_cost cost,
+    const struct gm_feed *feed, const struct gm_segment_head *head,
+    const uint8_t nonce[static GM_TOKEN_NONCE_BYTES])
 {
     const struct gm_hash seed = gm_audit_seed(nonce, &head->chain);
     const struct gm_recipe own = gm_feed_recipe(recipe, feed);

@@ -114,8 +114,9 @@ struct gm_step_fed {
     struct gm_hash results; /* a hash over the roots of the rollout tasks' outputs that are shown */
 };
 enum { GM_STEP_FED_BYTES = GM_FEED_ENCODED_BYTES + 2 * GM_HASH_SIZE };
-void gm_step_fed_store(const struct gm_step_fed *fed, uint8_t out[static GM_STEP_FED_BYTES]);
-struct gm_step_fed gm_step_fed_load(const uint8_t bytes[static GM_STEP_FED_BYTES]);
+void gm_step_feed_record_encode(const struct gm_step_fed *fed,
+                                uint8_t out[static GM_STEP_FED_BYTES]);
+struct gm_step_fed gm_step_feed_record_decode(const uint8_t bytes[static GM_STEP_FED_BYTES]);
 /* Returns the part of `fed` that a broker stores. It lacks the answers' lengths, but its hash
    `answers` covers them, so two runs have the same input only if they claim the same lengths. */
 struct gm_step_fed gm_step_fed_stored_form(const struct gm_step_fed *fed);
@@ -165,10 +166,10 @@ struct gm_segment_head {
     uint64_t fed_flops;  /* the operations of those steps, if the buyer feeds the job */
     uint64_t last_flops; /* the operations of the last of those steps */
 };
-struct gm_segment_head gm_segment_head_add(const struct gm_segment *segment,
-                                           const struct gm_segment_cost *cost,
-                                           const struct gm_segment_head *head,
-                                           const struct gm_step_commit *commit);
+struct gm_segment_head gm_segment_head_after_step(const struct gm_segment *segment,
+                                                  const struct gm_segment_cost *cost,
+                                                  const struct gm_segment_head *head,
+                                                  const struct gm_step_commit *commit);
 /* Returns the operations that the steps up to `head` are paid for. */
 uint64_t gm_segment_head_flops(const struct gm_segment *segment, const struct gm_recipe *recipe,
                                struct gm_segment_cost cost, const struct gm_segment_head *head);
@@ -212,10 +213,9 @@ struct gm_segment_draw {
 };
 /* Decides whether the last step of `head` is audited, and which of its tasks. It takes the job's
    recipe, and that step's feed and nonce. */
-struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
-                                       const struct gm_recipe *recipe, struct gm_segment_cost cost,
-                                       const struct gm_feed *feed,
-                                       const struct gm_segment_head *head,
-                                       const uint8_t nonce[static GM_TOKEN_NONCE_BYTES]);
+struct gm_segment_draw gm_segment_audited_tasks_draw(
+    const struct gm_segment *segment, const struct gm_recipe *recipe, struct gm_segment_cost cost,
+    const struct gm_feed *feed, const struct gm_segment_head *head,
+    const uint8_t nonce[static GM_TOKEN_NONCE_BYTES]);
 
 #endif

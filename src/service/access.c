@@ -90,9 +90,9 @@ void gm_service_access_text(const struct gm_service_access *access, const char *
         return;
     struct gm_buf command;
     gm_buf_init(&command, GM_SERVICE_FILE_BYTES);
-    gm_service_shell_word(&command, program);
+    gm_service_shell_quoted_append(&command, program);
     gm_buf_append(&command, " service allow ", strlen(" service allow "));
-    gm_service_shell_word(&command, access->user);
+    gm_service_shell_quoted_append(&command, access->user);
     gm_text_append(out, GM_SERVICE_GAPS_SIZE, " To allow that, run this%s: sudo %s",
                    access->group_opens ? " and restart the machine" : "",
                    gm_service_buf_string(&command));
@@ -116,10 +116,10 @@ static enum gm_status rule_write(const char *user, bool pkla, struct gm_error *e
     gm_service_polkit_text(&text, user, pkla);
     GM_TRY(gm_service_file_write(target, 0644, &text, err));
     gm_path_discard(link);
-    return gm_path_alias(target, link, err);
+    return gm_path_symlink_or_link(target, link, err);
 }
 
-static enum gm_status groups_grant(const char *user, bool *regrouped, struct gm_error *err)
+static enum gm_status gpu_groups_user_add(const char *user, bool *regrouped, struct gm_error *err)
 {
     struct gm_names nodes = {.count = 0};
     enum gm_status status = GM_OK;
@@ -154,6 +154,6 @@ enum gm_status gm_service_permissions_grant(const char *user, bool *regrouped, s
         return gm_error_set(err, GM_REFUSED, "only root can allow this: run it with sudo");
     GM_TRY(rule_write(user, true, err));
     GM_TRY(rule_write(user, false, err));
-    GM_TRY(groups_grant(user, regrouped, err));
+    GM_TRY(gpu_groups_user_add(user, regrouped, err));
     return gm_service_command(GM_WORDS("loginctl", "enable-linger", user), err);
 }

@@ -31,15 +31,16 @@ enum gm_status gm_service_key_change_check(const char *folder, struct gm_device_
     if (gm_key_public_equal(&before, &now))
         return GM_OK;
     (void)snprintf(name, sizeof name, "worker-%.8s.key.pub", gm_key_public_hex(hex, &before));
-    gm_device_note(notes, "%s %s.", path,
-                   lost ? "was missing, so the worker has a NEW KEY" : "holds another key now");
-    gm_device_note(notes,
-                   "Earlier pay and the payout address stay with the key %s (%s). To use it "
-                   "again, put its file back as worker.key and restart the worker.",
-                   hex, name);
+    gm_device_message_log(notes, "%s %s.", path,
+                          lost ? "was missing, so the worker has a NEW KEY"
+                               : "holds another key now");
+    gm_device_message_log(notes,
+                          "Earlier pay and the payout address stay with the key %s (%s). To use it "
+                          "again, put its file back as worker.key and restart the worker.",
+                          hex, name);
     if (gm_key_public_save(&before, path_in(path, folder, name), &why) != GM_OK ||
         gm_key_public_save(&now, public, &why) != GM_OK)
-        gm_device_note(notes, "%s", why.text);
+        gm_device_message_log(notes, "%s", why.text);
     return GM_OK;
 }
 
@@ -59,10 +60,11 @@ static enum gm_status key_copy_to_new_folder(struct gm_service *service, const c
     gm_key_wipe(&key);
     if (status != GM_OK && status != GM_EXISTS)
         return status;
-    gm_device_note(service->notes,
-                   "The service keeps its key. Its receipts and its counts of work and traffic so "
-                   "far stay in %s.",
-                   earlier);
+    gm_device_message_log(
+        service->notes,
+        "The service keeps its key. Its receipts and its counts of work and traffic so "
+        "far stay in %s.",
+        earlier);
     GM_TRY(gm_key_load(&other, path, err));
     const bool same = gm_key_public_equal(&kept, &other.public_key);
     gm_key_wipe(&other);
@@ -93,7 +95,8 @@ enum gm_status gm_service_key_make(struct gm_service *service, struct gm_error *
         return GM_OK;
     GM_TRY(gm_join_key_ensure(service->key, &key, err));
     gm_key_wipe(&key);
-    gm_device_note(service->notes, "The service has a new key, which has earned nothing yet.");
+    gm_device_message_log(service->notes,
+                          "The service has a new key, which has earned nothing yet.");
     if (service->manager->user == NULL)
         return GM_OK;
     return gm_service_command(GM_WORDS("chown", "--no-dereference", service->manager->user,

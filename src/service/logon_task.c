@@ -16,7 +16,7 @@ enum { LOOK_MS = 100, START_WAIT_MS = 30000, NAME_SIZE = GM_LOGON_USER_SIZE + 32
 
 static const char TRAY_PROGRAM[] = "gradmill-tray.exe";
 
-static bool tray_runs(void)
+static bool tray_is_running(void)
 {
     char path[GM_PATH_MAX];
     struct gm_error ignored;
@@ -39,7 +39,7 @@ static enum gm_status tray_stop(struct gm_error *err)
     char folder[GM_PATH_MAX];
     const uint64_t end_ms = now_ms() + GM_SERVICE_STOP_S * UINT64_C(1000) + START_WAIT_MS;
     GM_TRY(gm_service_config_path(GM_TRAY_FOLDER, folder, err));
-    for (bool asked = false; tray_runs(); gm_clock_wait_ms(LOOK_MS)) {
+    for (bool asked = false; tray_is_running(); gm_clock_wait_ms(LOOK_MS)) {
         struct gm_buf answer;
         if (now_ms() > end_ms)
             return gm_error_set(err, GM_BUSY, "%s does not end: end it in the Task Manager",
@@ -60,7 +60,7 @@ static enum gm_status tray_start_in(const char *working_folder, struct gm_error 
     GM_TRY(gm_service_sibling_path(TRAY_PROGRAM, program, err));
     GM_TRY(gm_service_sibling_path(".", folder, err));
     GM_TRY(gm_logon_program_start(program, working_folder != NULL ? working_folder : folder, err));
-    while (!tray_runs()) {
+    while (!tray_is_running()) {
         if (now_ms() > end_ms)
             return gm_error_set(err, GM_UNAVAILABLE,
                                 "%s did not start: a virus scanner may have stopped it", program);
@@ -97,11 +97,12 @@ static enum gm_status task_install(const struct gm_service *service, struct gm_e
     gm_buf_fini(&xml);
     GM_TRY(status);
     GM_TRY(tray_start_in(working_folder, err));
-    gm_device_note(service->notes,
-                   "The worker runs now and whenever you are logged on, also while the screen is "
-                   "locked. Its icon beside the taskbar's clock pauses it and opens its log.");
-    gm_device_note(service->notes, "If you move the folder of %s, install the service again.",
-                   program);
+    gm_device_message_log(
+        service->notes,
+        "The worker runs now and whenever you are logged on, also while the screen is "
+        "locked. Its icon beside the taskbar's clock pauses it and opens its log.");
+    gm_device_message_log(service->notes,
+                          "If you move the folder of %s, install the service again.", program);
     return GM_OK;
 }
 
@@ -129,7 +130,7 @@ static enum gm_status tray_check(struct gm_error *err)
 const struct gm_service_manager *gm_service_manager_find(void)
 {
     static const struct gm_service_manager task = {.check = tray_check,
-                                                   .runs = tray_runs,
+                                                   .runs = tray_is_running,
                                                    .stop = tray_stop,
                                                    .resume = tray_start,
                                                    .install = task_install,
@@ -142,6 +143,6 @@ const char *gm_service_absence_advice(void)
     char folder[GM_PATH_MAX];
     if (!gm_service_user_folder_find(folder))
         return NULL;
-    return tray_runs() ? "your service's icon says why it has stopped, and opens its log"
-                       : "to start your service, open gradmill-tray.exe";
+    return tray_is_running() ? "your service's icon says why it has stopped, and opens its log"
+                             : "to start your service, open gradmill-tray.exe";
 }

@@ -14,9 +14,9 @@ struct gm_service {
     struct gm_device_notes notes; /* receives the messages for the machine's owner */
     char program[GM_PATH_MAX];
     char env_path[GM_PATH_MAX];
-    /* gm_service_plan fills in the fields from here on. `args` has the worker's options, with
-       absolute paths, and with --join in place of every other way to name the broker. Its values
-       point into this struct. */
+    /* gm_service_settings_resolve fills in the fields from here on. `args` has the worker's
+       options, with absolute paths, and with --join in place of every other way to name the broker.
+       Its values point into this struct. */
     struct gm_args args;
     struct gm_buf env;
     char needs[GM_SERVICE_NEEDS_SIZE];

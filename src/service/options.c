@@ -122,7 +122,7 @@ static bool options_have(const char *options, const char *option, size_t length,
     return false;
 }
 
-bool gm_service_options_dropped(struct gm_buf *out, const char *earlier, const char *now)
+bool gm_service_dropped_options_append(struct gm_buf *out, const char *earlier, const char *now)
 {
     const size_t start = out->size_bytes;
     for (const char *at = earlier; *at != '\0'; at = option_next(at)) {

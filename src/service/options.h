@@ -30,6 +30,6 @@ void gm_service_options_write(struct gm_buf *out, const struct gm_args *args, bo
 /* Appends the options of `earlier` that `now` lacks or has with another value, each after a space,
    and returns whether there are any. Both texts are values of $OPTIONS. A changed --dir does not
    count. */
-bool gm_service_options_dropped(struct gm_buf *out, const char *earlier, const char *now);
+bool gm_service_dropped_options_append(struct gm_buf *out, const char *earlier, const char *now);
 
 #endif

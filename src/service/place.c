@@ -62,7 +62,7 @@ enum gm_status gm_service_control_request(const char *ask, struct gm_buf *answer
     if (status == GM_NOT_FOUND)
         status = gm_control_ask(RUNTIME_FOLDER, ask, answer, err);
     if (status == GM_NOT_FOUND && gm_whereabouts_exist(DEFAULT_FOLDER))
-        return gm_whereabouts_explain(DEFAULT_FOLDER, err);
+        return gm_whereabouts_unreachable_error(DEFAULT_FOLDER, err);
     if (status != GM_NOT_FOUND)
         return status;
     const char *advice = gm_service_absence_advice();

@@ -161,8 +161,8 @@ const char *gm_service_working_folder(const struct gm_service *service,
     return stays ? room : NULL;
 }
 
-enum gm_status gm_service_plan(struct gm_service *service, const struct gm_args *args,
-                               const char *line, struct gm_error *err)
+enum gm_status gm_service_settings_resolve(struct gm_service *service, const struct gm_args *args,
+                                           const char *line, struct gm_error *err)
 {
     if (service->manager->check != NULL)
         GM_TRY(service->manager->check(err));

@@ -30,7 +30,7 @@ static const char *const carried[] = {"CUDA_VISIBLE_DEVICES",
                                       "NO_PROXY",
                                       "no_proxy"};
 
-/* Shows the buffer's text to the user, and frees it. gm_device_note would truncate a long
+/* Shows the buffer's text to the user, and frees it. gm_device_message_log would truncate a long
    command. */
 static void buffer_print_and_free(const struct gm_service *service, struct gm_buf *text)
 {
@@ -44,16 +44,17 @@ static enum gm_status manual_command_print(const struct gm_service *service, str
 {
     struct gm_buf text;
     (void)err;
-    gm_device_note(service->notes,
-                   "No systemd answers for this user, so nothing was started. This command runs "
-                   "the worker, and your system can run it at every boot:");
+    gm_device_message_log(
+        service->notes,
+        "No systemd answers for this user, so nothing was started. This command runs "
+        "the worker, and your system can run it at every boot:");
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     gm_buf_print(&text, "  (set -a && . ");
-    gm_service_shell_word(&text, service->env_path);
+    gm_service_shell_quoted_append(&text, service->env_path);
     gm_buf_print(&text, " && exec ");
-    gm_service_shell_word(&text, service->program);
+    gm_service_shell_quoted_append(&text, service->program);
     gm_buf_print(&text, " worker ");
-    gm_service_options_write(&text, &service->args, true, gm_service_shell_word);
+    gm_service_options_write(&text, &service->args, true, gm_service_shell_quoted_append);
     gm_buf_print(&text, ")");
     buffer_print_and_free(service, &text);
     return GM_OK;
@@ -86,7 +87,7 @@ void gm_service_close(struct gm_service *service)
     gm_buf_fini(&service->env);
 }
 
-bool gm_service_runs(const struct gm_service *service)
+bool gm_service_is_running(const struct gm_service *service)
 {
     return service->manager->runs != NULL && service->manager->runs();
 }
@@ -107,15 +108,16 @@ static enum gm_status load_test_run(const struct gm_service *service, struct gm_
     for (uint32_t i = 0; i < devices->count; i++)
         subjects[i] =
             (struct gm_load_subject){.device = devices->devices[i], .label = devices->labels[i]};
-    gm_device_note(service->notes,
-                   "Comparing results under full load for %s, because one wrong bit costs the key "
-                   "and its escrow.",
-                   gm_args_value(&service->args, "--test-for"));
+    gm_device_message_log(
+        service->notes,
+        "Comparing results under full load for %s, because one wrong bit costs the key "
+        "and its escrow.",
+        gm_args_value(&service->args, "--test-for"));
     const enum gm_status status = gm_load_test(subjects, devices->count, for_ms,
                                                (struct gm_load_calls){never_stop, NULL}, err);
     for (uint32_t i = 0; i < devices->count; i++) {
-        gm_load_subject_text(&subjects[i], text);
-        gm_device_note(service->notes, "  %s", text);
+        gm_load_test_result_text(&subjects[i], text);
+        gm_device_message_log(service->notes, "  %s", text);
     }
     return status;
 }
@@ -148,8 +150,9 @@ static enum gm_status devices_test(const struct gm_service *service, struct gm_d
     gm_buf_fini(&before);
     enum gm_status status = GM_OK;
     if (passed) {
-        gm_device_note(service->notes, "These devices passed the test under load at the last "
-                                       "installation. --test-for repeats it.");
+        gm_device_message_log(service->notes,
+                              "These devices passed the test under load at the last "
+                              "installation. --test-for repeats it.");
     } else {
         gm_path_discard(path);
         status = load_test_run(service, devices, for_ms, err);
@@ -209,7 +212,7 @@ static void dropped_options_warn(struct gm_service *service, const char *options
         return;
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     gm_buf_print(&text, "Warning: an installation replaces all options, so these no longer apply:");
-    if (gm_service_options_dropped(&text, earlier, options))
+    if (gm_service_dropped_options_append(&text, earlier, options))
         buffer_print_and_free(service, &text);
     else
         gm_buf_fini(&text);
@@ -231,11 +234,11 @@ static void broker_change_warn(struct gm_service *service)
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     gm_buf_print(&text, "Warning: the service leaves its earlier broker, where its pay and its "
                         "disputes stay. To see them, run: gradmill account --key ");
-    gm_service_shell_word(&text, service->key);
+    gm_service_shell_quoted_append(&text, service->key);
     gm_buf_print(&text, " --broker-key ");
-    gm_service_shell_word(&text, key + 1);
+    gm_service_shell_quoted_append(&text, key + 1);
     gm_buf_print(&text, " --broker ");
-    gm_service_shell_word(&text, addresses + strlen(" at "));
+    gm_service_shell_quoted_append(&text, addresses + strlen(" at "));
     buffer_print_and_free(service, &text);
 }
 
@@ -252,7 +255,7 @@ static enum gm_status env_write(struct gm_service *service, struct gm_error *err
     variable_set(service, "GRADMILL_PROXY", gm_args_value(&service->args, "--proxy"));
     variable_set(service, "GRADMILL_KEY", gm_args_value(&service->args, "--key"));
     gm_buf_init(&options, GM_SERVICE_FILE_BYTES);
-    gm_service_options_write(&options, &service->args, own, gm_service_options_word);
+    gm_service_options_write(&options, &service->args, own, gm_service_option_quoted_append);
     dropped_options_warn(service, gm_service_buf_string(&options));
     variable_set(service, "OPTIONS", gm_service_buf_string(&options));
     if (options.status != GM_OK)
@@ -268,7 +271,8 @@ static enum gm_status env_write(struct gm_service *service, struct gm_error *err
     return gm_service_file_write(service->env_path, 0600, &service->env, err);
 }
 
-static enum gm_status link_write(const struct gm_service *service, struct gm_error *err)
+static enum gm_status worker_folder_link_write(const struct gm_service *service,
+                                               struct gm_error *err)
 {
     char path[GM_PATH_MAX], real[GM_PATH_MAX];
     GM_TRY(gm_service_config_path(GM_SERVICE_LINK, path, err));
@@ -277,7 +281,7 @@ static enum gm_status link_write(const struct gm_service *service, struct gm_err
         return gm_file_write(path, 0644, (struct gm_bytes){(const uint8_t *)real, strlen(real)},
                              err);
     gm_path_discard(path);
-    return gm_path_alias(real, path, err);
+    return gm_path_symlink_or_link(real, path, err);
 }
 
 /* Installs and starts the process that reports the desktop's idle time. Only a user's service needs
@@ -296,47 +300,52 @@ static enum gm_status idle_reporter_install(const struct gm_service *service, st
     GM_TRY(gm_service_file_write(path, 0644, &text, err));
     if ((getenv("DISPLAY") != NULL || getenv("WAYLAND_DISPLAY") != NULL) &&
         (gm_child_spawn(&child, &setup, err) != GM_OK || gm_child_wait(&child) != 0))
-        gm_device_note(service->notes, "Your desktop reports its idleness from the next login on.");
+        gm_device_message_log(service->notes,
+                              "Your desktop reports its idleness from the next login on.");
     return GM_OK;
 }
 
-static void settings_tell(const struct gm_service *service)
+static void settings_print(const struct gm_service *service)
 {
     struct gm_buf text;
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     gm_buf_print(&text, "Its options: ");
-    gm_service_options_write(&text, &service->args, false, gm_service_shell_word);
+    gm_service_options_write(&text, &service->args, false, gm_service_shell_quoted_append);
     buffer_print_and_free(service, &text);
-    gm_device_note(service->notes, "Its pay goes to the key %s: back that file up.", service->key);
+    gm_device_message_log(service->notes, "Its pay goes to the key %s: back that file up.",
+                          service->key);
     if (!gm_args_has(&service->args, "--idle") || GM_SERVICE_HAS_TRAY)
         return;
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     gm_buf_print(&text, "Sway and its relatives do not autostart the process that reports "
                         "idleness, so their config needs this line: exec ");
-    gm_service_shell_word(&text, service->program);
+    gm_service_shell_quoted_append(&text, service->program);
     gm_buf_print(&text, " service desktop");
     buffer_print_and_free(service, &text);
 }
 
 /* Warns about options that a worker accepts, but that keep a service from earning. */
-static void warnings_tell(const struct gm_service *service)
+static void option_warnings_print(const struct gm_service *service)
 {
     static const char *const ends[] = {"--for", "--until", "--exit-when-idle"};
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         if (gm_args_has(&service->args, ends[i]))
-            gm_device_note(service->notes,
-                           "Warning: %s ends the worker, and the service does not restart it. To "
-                           "work at certain hours, use --schedule.",
-                           ends[i]);
+            gm_device_message_log(
+                service->notes,
+                "Warning: %s ends the worker, and the service does not restart it. To "
+                "work at certain hours, use --schedule.",
+                ends[i]);
     }
     if (gm_args_has(&service->args, "--lie"))
-        gm_device_note(service->notes, "Warning: --lie makes the worker cheat, which gets its key "
-                                       "banned and forfeits its escrow.");
+        gm_device_message_log(service->notes,
+                              "Warning: --lie makes the worker cheat, which gets its key "
+                              "banned and forfeits its escrow.");
     if (service->blind[0] != '\0')
-        gm_device_note(service->notes,
-                       "Warning: a device does not compute while the sensor for its limit cannot "
-                       "be read, as now: %s",
-                       service->blind);
+        gm_device_message_log(
+            service->notes,
+            "Warning: a device does not compute while the sensor for its limit cannot "
+            "be read, as now: %s",
+            service->blind);
 }
 
 /* ---- installing and removing ---- */
@@ -355,21 +364,22 @@ static bool running_worker_warn(const struct gm_service *service, const char *fo
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     gm_buf_print(&text, "Warning: a worker still runs, and keeps the options that it was started "
                         "with. To end it, run: gradmill finish --dir ");
-    gm_service_shell_word(&text, folder);
+    gm_service_shell_quoted_append(&text, folder);
     buffer_print_and_free(service, &text);
     return true;
 }
 
 static void stop_wait_announce(const struct gm_service *service)
 {
-    gm_device_note(service->notes,
-                   "Waiting for the running worker to hand in its task, for at most %d minutes.",
-                   GM_SERVICE_GRACE_S / 60);
+    gm_device_message_log(
+        service->notes,
+        "Waiting for the running worker to hand in its task, for at most %d minutes.",
+        GM_SERVICE_GRACE_S / 60);
 }
 
 enum gm_status gm_service_install(struct gm_service *service, struct gm_error *err)
 {
-    const bool ran = gm_service_runs(service);
+    const bool ran = gm_service_is_running(service);
     if (ran) {
         stop_wait_announce(service);
         GM_TRY(service->manager->stop(err));
@@ -380,20 +390,21 @@ enum gm_status gm_service_install(struct gm_service *service, struct gm_error *e
     if (status != GM_OK) {
         struct gm_error why;
         if (ran && service->manager->resume(&why) == GM_OK)
-            gm_device_note(service->notes, "The service runs again with its earlier settings. If "
-                                           "they use a device that failed, run gradmill pause.");
+            gm_device_message_log(service->notes,
+                                  "The service runs again with its earlier settings. If "
+                                  "they use a device that failed, run gradmill pause.");
         return gm_error_at(err, status, "nothing was installed");
     }
     char earlier[GM_PATH_MAX];
     if (!gm_service_folder_find(earlier) || !running_worker_warn(service, earlier))
         (void)running_worker_warn(service, gm_args_value(&service->args, "--dir"));
     if (service->manager->user == NULL)
-        GM_TRY(link_write(service, err));
+        GM_TRY(worker_folder_link_write(service, err));
     if (service->manager->user == NULL && !GM_SERVICE_HAS_TRAY)
         GM_TRY(idle_reporter_install(service, err));
     GM_TRY(service->manager->install(service, err));
-    settings_tell(service);
-    warnings_tell(service);
+    settings_print(service);
+    option_warnings_print(service);
     return GM_OK;
 }
 
@@ -408,16 +419,17 @@ enum gm_status gm_service_uninstall(struct gm_service *service, char folder[stat
         return gm_error_set(err, GM_NOT_FOUND, "this user has installed no service");
     else if (!gm_service_folder_find(folder))
         folder[0] = '\0';
-    if (gm_service_runs(service))
+    if (gm_service_is_running(service))
         stop_wait_announce(service);
     if (manager->uninstall != NULL)
         GM_TRY(manager->uninstall(err));
     if (folder[0] == '\0' || !running_worker_warn(service, folder))
-        gm_device_note(service->notes, "The service no longer runs.");
-    gm_device_note(service->notes, "%s",
-                   manager->uninstall != NULL
-                       ? "It will not start with this machine."
-                       : "If your system starts its worker at boot, remove that command yourself.");
+        gm_device_message_log(service->notes, "The service no longer runs.");
+    gm_device_message_log(
+        service->notes, "%s",
+        manager->uninstall != NULL
+            ? "It will not start with this machine."
+            : "If your system starts its worker at boot, remove that command yourself.");
     if (manager->user == NULL && gm_service_config_path(GM_SERVICE_AUTOSTART, path, err) == GM_OK)
         gm_path_discard(path);
     return GM_OK;

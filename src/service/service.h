@@ -1,5 +1,5 @@
 /* Installs a worker as a service, and removes it. The caller checks the planned options with the
-   worker's own code between gm_service_plan and gm_service_install. */
+   worker's own code between gm_service_settings_resolve and gm_service_install. */
 #ifndef GM_SERVICE_SERVICE_H
 #define GM_SERVICE_SERVICE_H
 
@@ -14,9 +14,9 @@ void gm_service_close(struct gm_service *service);
 /* Works out the service's settings, without changing anything on the machine. `args` has the
    worker's options and GM_SERVICE_OPTIONS, and `line` is a --join line or NULL. The broker, the
    proxy, the key and the folder of an earlier installation are kept unless others are named. */
-enum gm_status gm_service_plan(struct gm_service *service, const struct gm_args *args,
-                               const char *line, struct gm_error *err) GM_MUST_USE;
-bool gm_service_runs(const struct gm_service *service);
+enum gm_status gm_service_settings_resolve(struct gm_service *service, const struct gm_args *args,
+                                           const char *line, struct gm_error *err) GM_MUST_USE;
+bool gm_service_is_running(const struct gm_service *service);
 /* Creates the worker's folder, and a new key unless the service already has one, perhaps in an
    earlier folder. Sets service->key to the key's path. */
 enum gm_status gm_service_key_make(struct gm_service *service, struct gm_error *err) GM_MUST_USE;

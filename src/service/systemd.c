@@ -15,17 +15,17 @@ static const char USER_UNIT[] = GM_SERVICE_USER_UNIT;
 
 /* ---- the package's service ---- */
 
-static bool package_runs(void)
+static bool system_unit_is_running(void)
 {
     return gm_service_command_succeeds(GM_WORDS("systemctl", "is-active", UNIT));
 }
 
-static enum gm_status package_stop(struct gm_error *err)
+static enum gm_status system_unit_stop(struct gm_error *err)
 {
     return gm_service_command(GM_WORDS("systemctl", "stop", UNIT), err);
 }
 
-static enum gm_status package_resume(struct gm_error *err)
+static enum gm_status system_unit_restart(struct gm_error *err)
 {
     return gm_service_command(GM_WORDS("systemctl", "restart", UNIT), err);
 }
@@ -38,7 +38,7 @@ static bool package_user_can_access(const char *test, const char *path)
 
 /* Checks that the system service can read `path`. The unit's sandbox hides the folders in `hidden`,
    whatever their permissions are. */
-static enum gm_status package_file_check(const char *path, struct gm_error *err)
+static enum gm_status system_unit_file_access_check(const char *path, struct gm_error *err)
 {
     static const char *const hidden[] = {"/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/"};
     char real[GM_PATH_MAX];
@@ -65,7 +65,7 @@ static void package_device_nodes_check(const struct gm_service *service)
     for (size_t i = 0; i < nodes.count; i++) {
         if (package_user_can_access("-w", nodes.names[i]))
             continue;
-        gm_device_note(
+        gm_device_message_log(
             service->notes,
             "The service may not open %s. If the group video or render may, run this and "
             "install again: sudo dpkg-reconfigure gradmill",
@@ -75,20 +75,20 @@ static void package_device_nodes_check(const struct gm_service *service)
     gm_names_fini(&nodes);
 }
 
-static enum gm_status package_install(const struct gm_service *service, struct gm_error *err)
+static enum gm_status system_unit_install(const struct gm_service *service, struct gm_error *err)
 {
     const char *owner = getenv("SUDO_USER");
     char machine[GM_PATH_MAX] = "";
     GM_TRY(gm_service_command(GM_WORDS("systemctl", "enable", UNIT), err));
-    GM_TRY(package_resume(err));
-    gm_device_note(service->notes, "The worker runs as the system's service. Its log: "
-                                   "journalctl -u gradmill-worker");
+    GM_TRY(system_unit_restart(err));
+    gm_device_message_log(service->notes, "The worker runs as the system's service. Its log: "
+                                          "journalctl -u gradmill-worker");
     package_device_nodes_check(service);
     if (owner == NULL || strcmp(owner, "root") == 0)
         return GM_OK;
     GM_TRY(gm_service_command(GM_WORDS("usermod", "--append", "--groups", "gradmill", "--", owner),
                               err));
-    gm_device_note(
+    gm_device_message_log(
         service->notes,
         "%s is in the group gradmill, and so needs no sudo for gradmill top and gradmill "
         "pause after the next login.",
@@ -101,29 +101,29 @@ static enum gm_status package_install(const struct gm_service *service, struct g
     return GM_OK;
 }
 
-static enum gm_status package_uninstall(struct gm_error *err)
+static enum gm_status system_unit_uninstall(struct gm_error *err)
 {
     return gm_service_command(GM_WORDS("systemctl", "disable", "--now", UNIT), err);
 }
 
 /* ---- the user's service ---- */
 
-static bool user_runs(void)
+static bool user_unit_is_running(void)
 {
     return gm_service_command_succeeds(GM_WORDS("systemctl", "--user", "is-active", UNIT));
 }
 
-static enum gm_status user_stop(struct gm_error *err)
+static enum gm_status user_unit_stop(struct gm_error *err)
 {
     return gm_service_command(GM_WORDS("systemctl", "--user", "stop", UNIT), err);
 }
 
-static enum gm_status user_resume(struct gm_error *err)
+static enum gm_status user_unit_restart(struct gm_error *err)
 {
     return gm_service_command(GM_WORDS("systemctl", "--user", "restart", UNIT), err);
 }
 
-static enum gm_status user_install(const struct gm_service *service, struct gm_error *err)
+static enum gm_status user_unit_install(const struct gm_service *service, struct gm_error *err)
 {
     char path[GM_PATH_MAX], here[GM_PATH_MAX], gaps[GM_SERVICE_GAPS_SIZE];
     struct gm_buf text;
@@ -136,9 +136,9 @@ static enum gm_status user_install(const struct gm_service *service, struct gm_e
     /* Enable the unit by its full path, so that systemd finds it even if systemd has another
        XDG_CONFIG_HOME. */
     GM_TRY(gm_service_command(GM_WORDS("systemctl", "--user", "enable", path), err));
-    GM_TRY(user_resume(err));
-    gm_device_note(service->notes, "The worker runs as your service. Its log: "
-                                   "journalctl --user -u gradmill-worker");
+    GM_TRY(user_unit_restart(err));
+    gm_device_message_log(service->notes, "The worker runs as your service. Its log: "
+                                          "journalctl --user -u gradmill-worker");
     struct gm_service_access access = gm_service_access_read(service->needs);
     /* Most systems let users enable lingering for themselves. On the others, the note below lists
        it among the missing permissions. */
@@ -148,11 +148,11 @@ static enum gm_status user_install(const struct gm_service *service, struct gm_e
         access = gm_service_access_read(service->needs);
     gm_service_access_text(&access, service->program, gaps);
     if (gaps[0] != '\0')
-        gm_device_note(service->notes, "%s", gaps);
+        gm_device_message_log(service->notes, "%s", gaps);
     return GM_OK;
 }
 
-static enum gm_status user_uninstall(struct gm_error *err)
+static enum gm_status user_unit_uninstall(struct gm_error *err)
 {
     char path[GM_PATH_MAX];
     GM_TRY(gm_service_config_path(USER_UNIT, path, err));
@@ -167,17 +167,17 @@ const struct gm_service_manager *gm_service_manager_find(void)
 {
     static const struct gm_service_manager package = {.folder = GM_SERVICE_SYSTEM_FOLDER,
                                                       .user = "gradmill",
-                                                      .runs = package_runs,
-                                                      .stop = package_stop,
-                                                      .resume = package_resume,
-                                                      .file_check = package_file_check,
-                                                      .install = package_install,
-                                                      .uninstall = package_uninstall};
-    static const struct gm_service_manager user = {.runs = user_runs,
-                                                   .stop = user_stop,
-                                                   .resume = user_resume,
-                                                   .install = user_install,
-                                                   .uninstall = user_uninstall};
+                                                      .runs = system_unit_is_running,
+                                                      .stop = system_unit_stop,
+                                                      .resume = system_unit_restart,
+                                                      .file_check = system_unit_file_access_check,
+                                                      .install = system_unit_install,
+                                                      .uninstall = system_unit_uninstall};
+    static const struct gm_service_manager user = {.runs = user_unit_is_running,
+                                                   .stop = user_unit_stop,
+                                                   .resume = user_unit_restart,
+                                                   .install = user_unit_install,
+                                                   .uninstall = user_unit_uninstall};
     char path[GM_PATH_MAX];
     struct gm_error ignored;
     const bool installed =

@@ -59,7 +59,7 @@ static void windows_word_append(struct gm_buf *out, const char *word)
     gm_buf_print(out, "\"");
 }
 
-void gm_service_shell_word(struct gm_buf *out, const char *word)
+void gm_service_shell_quoted_append(struct gm_buf *out, const char *word)
 {
     if (!needs_no_quoting(word) && gm_system_is_windows()) {
         windows_word_append(out, word);
@@ -71,7 +71,7 @@ void gm_service_shell_word(struct gm_buf *out, const char *word)
     gm_buf_print(out, "%s", quote);
 }
 
-void gm_service_options_word(struct gm_buf *out, const char *word)
+void gm_service_option_quoted_append(struct gm_buf *out, const char *word)
 {
     if (needs_no_quoting(word))
         gm_buf_print(out, "%s", word);

@@ -13,8 +13,8 @@ bool gm_service_text_is_printable(const char *text);
 
 /* These quote a word so that it is read back unchanged: the first by a shell, and the second by
    systemd in $OPTIONS. */
-void gm_service_shell_word(struct gm_buf *out, const char *word);
-void gm_service_options_word(struct gm_buf *out, const char *word);
+void gm_service_shell_quoted_append(struct gm_buf *out, const char *word);
+void gm_service_option_quoted_append(struct gm_buf *out, const char *word);
 /* Appends the words of $OPTIONS to a list, as systemd would split them. */
 enum gm_status gm_service_options_split(const char *options, struct gm_names *words) GM_MUST_USE;
 

@@ -19,7 +19,8 @@ static bool is_permanent_failure(int exit_code)
            exit_code == gm_status_exit_code(GM_REFUSED);
 }
 
-static enum gm_tray_action quit_step(struct gm_tray_state *state, const struct gm_tray_event *event)
+static enum gm_tray_action quitting_next_action(struct gm_tray_state *state,
+                                                const struct gm_tray_event *event)
 {
     const bool first = !state->quits;
     state->quits = true;
@@ -43,7 +44,7 @@ enum gm_tray_action gm_tray_step(struct gm_tray_state *state, const struct gm_tr
     /* A worker exits with 0 after `gradmill finish`, or when its own options have ended it. */
     if (state->quits || event->command == GM_TRAY_QUIT || event->command == GM_TRAY_QUIT_NOW ||
         (event->worker_ended && event->exit_code == 0))
-        return quit_step(state, event);
+        return quitting_next_action(state, event);
     if (event->worker_ended && state->given_up)
         return GM_TRAY_WARN;
     if (event->command == GM_TRAY_RETRY) {

@@ -80,7 +80,7 @@ char *gm_contract_claim_data(const struct gm_settlement_claim *file)
     return text;
 }
 
-char *gm_contract_propose_data(const struct gm_payout_tree *tree, uint64_t day)
+char *gm_contract_root_proposal_calldata(const struct gm_payout_tree *tree, uint64_t day)
 {
     struct gm_buf call;
     if (tree->contract.chain == GM_CHAIN_SOLANA)
@@ -101,7 +101,7 @@ enum gm_status gm_contract_claim_query(const char *url, const struct gm_settleme
     struct claim claim = {.file = file, .url = url};
     uint64_t chain;
     *data = NULL;
-    GM_TRY(gm_evm_chain_ask(url, &chain, err));
+    GM_TRY(gm_evm_chain_id_fetch(url, &chain, err));
     if (chain != file->contract.chain)
         return gm_error_set(err, GM_USAGE,
                             "--rpc: a server of chain %llu, but the claim is on %llu",

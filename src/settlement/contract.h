@@ -8,7 +8,8 @@
 
 /* Returns the calldata with which the operator proposes a day's Merkle root, or NULL if the tree is
    for Solana or memory runs out. */
-char *gm_contract_propose_data(const struct gm_payout_tree *tree, uint64_t day) GM_MUST_USE;
+char *gm_contract_root_proposal_calldata(const struct gm_payout_tree *tree,
+                                         uint64_t day) GM_MUST_USE;
 /* Returns the calldata that pays out a claim, which anybody may send, or NULL if memory runs
    out. */
 char *gm_contract_claim_data(const struct gm_settlement_claim *file) GM_MUST_USE;

@@ -121,7 +121,7 @@ enum gm_status gm_evm_view_call(const char *url, const uint8_t *contract, struct
                                 "%s: there is no such contract at that address of the chain", url);
 }
 
-enum gm_status gm_evm_chain_ask(const char *url, uint64_t *out, struct gm_error *err)
+enum gm_status gm_evm_chain_id_fetch(const char *url, uint64_t *out, struct gm_error *err)
 {
     char *text, *end = NULL;
     GM_TRY(rpc_ask(url, "eth_chainId", json_array(), &text, err));

@@ -21,7 +21,8 @@ char *gm_evm_hex_encode(struct gm_bytes bytes) GM_MUST_USE;
 enum gm_status gm_evm_view_call(const char *url, const uint8_t *contract, struct gm_bytes call,
                                 struct gm_hash *word, struct gm_error *err) GM_MUST_USE;
 /* Asks a JSON-RPC server for the id of its chain (eth_chainId). */
-enum gm_status gm_evm_chain_ask(const char *url, uint64_t *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_evm_chain_id_fetch(const char *url, uint64_t *out,
+                                     struct gm_error *err) GM_MUST_USE;
 /* Converts an ABI word to a number. Returns false if it does not fit in 128 bits. */
 bool gm_evm_number_decode(const struct gm_hash *word, struct gm_payout_amount *out) GM_MUST_USE;
 

@@ -90,7 +90,7 @@ static enum gm_status blob_lookup(void *ctx, const struct gm_hash *name, struct 
     return files->read(files->ctx, name, 0, room, size_bytes);
 }
 
-struct gm_broker_blobs gm_simulate_blobs(struct gm_sim_broker *at)
+struct gm_broker_blobs gm_simulate_blob_callbacks(struct gm_sim_broker *at)
 {
     return (struct gm_broker_blobs){.ctx = at,
                                     .has = blob_has,
@@ -133,7 +133,7 @@ enum gm_status gm_simulate_output_upload(const struct gm_machine *machine,
     return gm_simulate_blob_upload(machine, hand, &roots[output], layout.blob_bytes);
 }
 
-static void live_mark(void *ctx, const struct gm_hash *root)
+static void blob_mark_as_live(void *ctx, const struct gm_hash *root)
 {
     struct gm_sim_broker *at = ctx;
     struct gm_blob_entry *entry = gm_blob_table_find(&at->blobs, root);
@@ -150,7 +150,7 @@ void gm_simulate_blobs_sweep(struct gm_sim_broker *at)
         return;
     at->swept_ms = sim->now_ms;
     at->sweep++;
-    gm_broker_live_roots(at->broker, live_mark, at);
+    gm_broker_live_roots(at->broker, blob_mark_as_live, at);
     for (size_t i = 0; i < at->blobs.bucket_count; i++) {
         for (const struct gm_blob_entry *entry = at->blobs.buckets[i], *next; entry != NULL;
              entry = next) {

@@ -43,7 +43,7 @@ void gm_simulate_broker_init(struct gm_sim_broker *at, struct gm_market_sim *sim
     config->quotas.requests_per_s = 0;
     /* No proofs of capacity are needed, since every claimed speed is true. */
     config->prove_every_ms = 0;
-    config->blobs = gm_simulate_blobs(at);
+    config->blobs = gm_simulate_blob_callbacks(at);
     config->requests = gm_store_requests(&at->store);
     config->partition_count = sim->options.partition_count;
     config->partition = config->partition_count == 0 ? 0 : (uint32_t)(at - sim->brokers) + 1;
@@ -141,7 +141,7 @@ static enum gm_broker_outcome fake_answer_outcome(const struct gm_broker_check *
 {
     enum gm_broker_outcome found = GM_BROKER_OUTCOME_RIGHT;
     for (; found < GM_BROKER_OUTCOME_UNANSWERED; found++) {
-        const struct gm_hash root = gm_fake_answer(check->lease, found);
+        const struct gm_hash root = gm_fake_audit_answer_hash(check->lease, found);
         if (gm_hash_equal(&root, &check->answer_root))
             break;
     }
@@ -161,7 +161,7 @@ static uint64_t answer_bytes(const struct gm_sim_broker *at, const struct gm_bro
 }
 
 /* Queues an audit check on the thread that is free first. Returns the ms until it is done. */
-static uint64_t check_queue(struct gm_sim_broker *at, uint64_t cost_ms)
+static uint64_t audit_check_enqueue(struct gm_sim_broker *at, uint64_t cost_ms)
 {
     struct gm_market_sim *sim = at->sim;
     uint64_t *free_ms = at->checkers_free_ms;
@@ -183,7 +183,8 @@ static enum gm_status check_begin(struct gm_sim_broker *at, const struct gm_brok
         GM_TRY(gm_simulate_evidence_check(sim, check, &moment, err));
     else
         moment.outcome = fake_answer_outcome(check);
-    const uint64_t done_ms = check_queue(at, (uint64_t)gm_speed_check_ms(answer_bytes(at, check)));
+    const uint64_t done_ms =
+        audit_check_enqueue(at, (uint64_t)gm_speed_check_ms(answer_bytes(at, check)));
     return gm_simulate_event_put(sim, 1 + done_ms + gm_simulate_random_draw(sim) % CHECK_JITTER_MS,
                                  &moment);
 }
@@ -205,7 +206,7 @@ enum gm_status gm_simulate_broker_check_end(const struct gm_simulate_event *mome
         .query = (uint32_t)moment->number,
         .difference = moment->difference};
     checked.idle = at->sim->forges_zeros && lease != NULL && lease->segment != NULL &&
-                   gm_fake_taint(lease->segment->plan.state) != 0;
+                   gm_fake_root_taint_read(lease->segment->plan.state) != 0;
     struct gm_broker_event event = {.kind = GM_BROKER_CHECKED, .checked = &checked};
     if (moment->life != at->life && gm_simulate_random_chance(at->sim, HALF_PPM))
         return GM_OK;
@@ -214,7 +215,7 @@ enum gm_status gm_simulate_broker_check_end(const struct gm_simulate_event *mome
         checked.outcome = GM_BROKER_OUTCOME_FAILED;
     if (checked.outcome == GM_BROKER_OUTCOME_WRONG)
         checked.proof = (struct gm_bytes){proof, sizeof proof};
-    return gm_simulate_broker_event(at, &event, err);
+    return gm_simulate_broker_event_handle(at, &event, err);
 }
 
 /* ---- events ---- */
@@ -231,7 +232,7 @@ static enum gm_status decision_store(struct gm_sim_broker *at, const struct gm_b
     return GM_OK;
 }
 
-static enum gm_status decision_send(struct gm_sim_broker *at, struct gm_error *err)
+static enum gm_status decision_outputs_dispatch(struct gm_sim_broker *at, struct gm_error *err)
 {
     const struct gm_broker_out *decided = &at->decided;
     const struct gm_sim_hooks *hooks = &at->sim->hooks;
@@ -249,8 +250,8 @@ static enum gm_status decision_send(struct gm_sim_broker *at, struct gm_error *e
     return GM_OK;
 }
 
-enum gm_status gm_simulate_broker_event(struct gm_sim_broker *at, struct gm_broker_event *event,
-                                        struct gm_error *err)
+enum gm_status gm_simulate_broker_event_handle(struct gm_sim_broker *at,
+                                               struct gm_broker_event *event, struct gm_error *err)
 {
     struct gm_market_sim *sim = at->sim;
     gm_broker_clock_read(&at->clock, sim->now_ms);
@@ -269,7 +270,7 @@ enum gm_status gm_simulate_broker_event(struct gm_sim_broker *at, struct gm_brok
     if (!dies || gm_simulate_random_chance(sim, HALF_PPM))
         GM_TRY(decision_store(at, event, err));
     if (!dies)
-        return decision_send(at, err);
+        return decision_outputs_dispatch(at, err);
     if (gm_simulate_random_chance(sim, REBOOT_PPM))
         at->mono_shift_ms = gm_simulate_random_draw(sim) % 100000000;
     return gm_simulate_broker_start(at, err);
@@ -307,7 +308,7 @@ enum gm_status gm_simulate_broker_receive(const struct gm_simulate_event *moment
                                     .message = &message};
     GM_TRY(gm_message_decode((struct gm_bytes){moment->bytes, moment->size_bytes}, &message, err));
     GM_TRY(waiter_add(moment->at->sim, moment, &event.handle));
-    return gm_simulate_broker_event(moment->at, &event, err);
+    return gm_simulate_broker_event_handle(moment->at, &event, err);
 }
 
 enum gm_status gm_simulate_connections_close(struct gm_market_sim *sim, size_t machine,
@@ -319,7 +320,7 @@ enum gm_status gm_simulate_connections_close(struct gm_market_sim *sim, size_t m
         if (sim->waiters[i].at != at || sim->waiters[i].hand / 2 != machine)
             continue;
         sim->waiters[i].at = NULL;
-        GM_TRY(gm_simulate_broker_event(at, &gone, err));
+        GM_TRY(gm_simulate_broker_event_handle(at, &gone, err));
     }
     return GM_OK;
 }
@@ -338,16 +339,16 @@ static enum gm_status message_deliver(void *ctx, const struct gm_entry *entry, s
                                     .partition = delivery->from,
                                     .number = gm_broker_mail_number(&entry->key),
                                     .mail = entry->value};
-    return gm_simulate_broker_event(delivery->to, &event, err);
+    return gm_simulate_broker_event_handle(delivery->to, &event, err);
 }
 
-enum gm_status gm_simulate_broker_exchange(struct gm_sim_broker *at, struct gm_error *err)
+enum gm_status gm_simulate_broker_peers_sync(struct gm_sim_broker *at, struct gm_error *err)
 {
     struct gm_market_sim *sim = at->sim;
     const uint32_t own = at->config.partition;
     struct gm_broker_event event = {.kind = GM_BROKER_NOTICES, .notices = sim->notices};
     gm_broker_notice_make(at->broker, gm_simulate_broker_now(at).mono_ms, &sim->notices[own - 1]);
-    GM_TRY(gm_simulate_broker_event(at, &event, err));
+    GM_TRY(gm_simulate_broker_event_handle(at, &event, err));
     for (uint32_t from = 1; from <= sim->broker_count; from++) {
         const struct gm_entry_key first = gm_broker_mail_key(
                                       own, sim->notices[own - 1].seen[from - 1] + 1),

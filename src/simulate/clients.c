@@ -11,7 +11,7 @@ static enum gm_status event_send(struct gm_sim_broker *at, struct gm_broker_even
     event.handle = GM_SIM_CLIENT_HANDLE;
     event.features = GM_FEATURES_ALL;
     *reply = NULL;
-    GM_TRY(gm_simulate_broker_event(at, &event, err));
+    GM_TRY(gm_simulate_broker_event_handle(at, &event, err));
     for (size_t i = 0; life == at->life && i < at->decided.reply_count; i++) {
         if (at->decided.replies[i].handle == GM_SIM_CLIENT_HANDLE)
             *reply = &at->decided.replies[i].message;
@@ -111,8 +111,8 @@ static enum gm_status buyer_admit(struct gm_market_sim *sim, const struct gm_key
                : gm_simulate_request(sim->brokers, &sim->key.public_key, &member, &reply, err);
 }
 
-struct gm_key_public gm_simulate_buyer(const struct gm_market_sim *sim,
-                                       const struct gm_sim_job *job)
+struct gm_key_public gm_simulate_buyer_key(const struct gm_market_sim *sim,
+                                           const struct gm_sim_job *job)
 {
     struct gm_key_public buyer = sim->requester.public_key;
     /* Simulated buyers sign nothing, so any bytes will do as a key. */
@@ -120,7 +120,7 @@ struct gm_key_public gm_simulate_buyer(const struct gm_market_sim *sim,
     return buyer;
 }
 
-enum gm_status gm_simulate_submit(struct gm_market_sim *sim, size_t job, struct gm_error *err)
+enum gm_status gm_simulate_job_submit(struct gm_market_sim *sim, size_t job, struct gm_error *err)
 {
     const struct gm_simulate_job *given = sim->jobs[job].given;
     const uint64_t nano = sim->options.price == 0 ? 0 : INT64_MAX / 8 / (sim->job_count + 1);
@@ -129,7 +129,7 @@ enum gm_status gm_simulate_submit(struct gm_market_sim *sim, size_t job, struct 
         .submit = {.redo_ppm = GM_PPM,
                    .budget_nano = given->budget_nano != 0 ? given->budget_nano : nano}};
     const struct gm_message *reply;
-    const struct gm_key_public buyer = gm_simulate_buyer(sim, &sim->jobs[job]);
+    const struct gm_key_public buyer = gm_simulate_buyer_key(sim, &sim->jobs[job]);
     memcpy(message.submit.recipe, sim->jobs[job].name.bytes, GM_ROOT_BYTES);
     gm_store_u64(message.submit.request, job + 1);
     GM_TRY(buyer_admit(sim, &buyer, job, nano, err));

@@ -98,7 +98,7 @@ enum gm_status gm_simulate_evidence_check(struct gm_market_sim *sim,
     GM_TRY(gm_query_decode_next(&bytes, &query, err));
     bytes = check->sides[0].commit;
     GM_TRY(gm_step_commit_decode_next(&job->inner, query.step, &bytes, &commit, err));
-    const uint64_t lie = gm_fake_taint(&commit.trace);
+    const uint64_t lie = gm_fake_root_taint_read(&commit.trace);
     struct gm_evidence_cost cost = {.limited = false};
     if (query.kind == GM_QUERY_AUDIT)
         GM_TRY(gm_simulate_evidence_cost(sim, job, &query, &cost, err));

@@ -34,7 +34,8 @@ uint64_t gm_fake_records(const struct gm_program *program)
 
 static const uint64_t TAINT_MARK = UINT64_C(0x746e696174206d67);
 
-void gm_fake_roots(const struct gm_hash *seed, uint64_t taint, struct gm_hash *roots, size_t count)
+void gm_fake_roots_make(const struct gm_hash *seed, uint64_t taint, struct gm_hash *roots,
+                        size_t count)
 {
     uint64_t random = gm_load_u64(seed->bytes) ^ taint << 32;
     for (size_t i = 0; i < count; i++) {
@@ -44,18 +45,18 @@ void gm_fake_roots(const struct gm_hash *seed, uint64_t taint, struct gm_hash *r
     }
 }
 
-uint64_t gm_fake_taint(const struct gm_hash *root)
+uint64_t gm_fake_root_taint_read(const struct gm_hash *root)
 {
     uint64_t words[4];
     memcpy(words, root->bytes, sizeof words);
     return words[3] == TAINT_MARK ? words[2] : 0;
 }
 
-uint64_t gm_fake_task_taint(const struct gm_task *task)
+uint64_t gm_fake_task_inputs_taint_max(const struct gm_task *task)
 {
     uint64_t most = 0;
     for (uint32_t i = 0; i < task->input_count; i++) {
-        const uint64_t taint = gm_fake_taint(&task->inputs[i].root);
+        const uint64_t taint = gm_fake_root_taint_read(&task->inputs[i].root);
         most = taint > most ? taint : most;
     }
     return most;
@@ -82,9 +83,9 @@ uint32_t gm_fake_evaluation_index(const struct gm_task *task)
     return 0;
 }
 
-void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origin,
-                     const struct gm_task *task, const struct gm_hash *seed, uint64_t lie,
-                     struct gm_hash *roots, size_t count)
+void gm_fake_result_roots_make(const struct gm_recipe *recipe, const struct gm_hash *origin,
+                               const struct gm_task *task, const struct gm_hash *seed, uint64_t lie,
+                               struct gm_hash *roots, size_t count)
 {
     const bool outer = gm_diloco_is_outer(recipe), alike = !outer && gm_segment_suits(recipe);
     const bool updates = gm_hash_equal(&task->program, &recipe->update_program);
@@ -93,7 +94,7 @@ void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origi
         own = gm_fake_state_seed(origin, task->step);
     else if (alike && gm_hash_equal(&task->program, &recipe->evaluate_program))
         own = fake_evaluation_seed(origin, task->step, gm_fake_evaluation_index(task));
-    gm_fake_roots(&own, gm_fake_task_taint(task) + lie, roots, count);
+    gm_fake_roots_make(&own, gm_fake_task_inputs_taint_max(task) + lie, roots, count);
     /* DiLoCo's outer step keeps a history of updates, so the older ones are copied from its
        inputs. */
     for (uint32_t i = 1; outer && updates && i < GM_DILOCO_UPDATES_KEPT; i++)
@@ -114,14 +115,15 @@ float gm_fake_loss(const struct gm_recipe *recipe, const struct gm_hash *origin,
     for (uint32_t i = 0; i < count; i++) {
         const struct gm_hash seed = fake_evaluation_seed(origin, step, i);
         struct gm_hash roots[GM_OUTPUT_GRADIENTS];
-        gm_fake_roots(&seed, taint, roots, GM_OUTPUT_GRADIENTS);
+        gm_fake_roots_make(&seed, taint, roots, GM_OUTPUT_GRADIENTS);
         parts[i] = (struct gm_evaluation_part){
             {gm_fake_result_first_word(&roots[0]), gm_fake_result_first_word(&roots[1])}};
     }
     return gm_bits_f32(gm_evaluation_loss_bits(parts, count));
 }
 
-struct gm_hash gm_fake_answer(const uint8_t lease[static GM_ID_BYTES], enum gm_broker_outcome found)
+struct gm_hash gm_fake_audit_answer_hash(const uint8_t lease[static GM_ID_BYTES],
+                                         enum gm_broker_outcome found)
 {
     const struct gm_hash name = gm_blake3(lease, GM_ID_BYTES);
     return gm_fake_output(&name, found, 0);

@@ -16,22 +16,23 @@ uint64_t gm_fake_records(const struct gm_program *program);
 /* Makes `count` fake Merkle roots with an embedded `taint`, which is 0 if all earlier results were
    correct and grows with each falsified one. A step's state can thus be derived without running its
    tasks. */
-void gm_fake_roots(const struct gm_hash *seed, uint64_t taint, struct gm_hash *roots, size_t count);
+void gm_fake_roots_make(const struct gm_hash *seed, uint64_t taint, struct gm_hash *roots,
+                        size_t count);
 /* The taint of a trace in which only the generated tokens are falsified. */
 #define GM_FAKE_TOKEN_LIE (UINT64_C(1) << 31)
 /* Returns the taint embedded in a fake root, or 0 for any other hash. */
-uint64_t gm_fake_taint(const struct gm_hash *root);
+uint64_t gm_fake_root_taint_read(const struct gm_hash *root);
 /* Returns the highest taint among the task's inputs. */
-uint64_t gm_fake_task_taint(const struct gm_task *task);
+uint64_t gm_fake_task_inputs_taint_max(const struct gm_task *task);
 /* Returns the seed for the fake roots of the training state after `step`. */
 struct gm_hash gm_fake_state_seed(const struct gm_hash *origin, uint32_t step);
 /* Returns the task's index among the tasks of its evaluation, derived from the samples it reads. */
 uint32_t gm_fake_evaluation_index(const struct gm_task *task);
 /* Makes the fake output roots of a task, in the job whose recipe has the hash `origin`. Pass the
    task's hash as `seed` if equal tasks should give equal results. */
-void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origin,
-                     const struct gm_task *task, const struct gm_hash *seed, uint64_t lie,
-                     struct gm_hash *roots, size_t count);
+void gm_fake_result_roots_make(const struct gm_recipe *recipe, const struct gm_hash *origin,
+                               const struct gm_task *task, const struct gm_hash *seed, uint64_t lie,
+                               struct gm_hash *roots, size_t count);
 
 /* These return the first 32-bit word of a fake result, and the validation loss computed from such
    words. */
@@ -40,7 +41,7 @@ float gm_fake_loss(const struct gm_recipe *recipe, const struct gm_hash *origin,
                    uint64_t taint);
 /* Returns the fake root of a worker's answer to an audit challenge. The root encodes `found`, the
    outcome that checking the answer will have. */
-struct gm_hash gm_fake_answer(const uint8_t lease[static GM_ID_BYTES],
-                              enum gm_broker_outcome found);
+struct gm_hash gm_fake_audit_answer_hash(const uint8_t lease[static GM_ID_BYTES],
+                                         enum gm_broker_outcome found);
 
 #endif

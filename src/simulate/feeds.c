@@ -19,11 +19,12 @@ static struct gm_hash fake_blob_hash(const struct gm_sim_job *job, uint32_t step
 {
     const struct gm_hash seed = gm_fake_output(&job->name, step, what);
     struct gm_hash name;
-    gm_fake_roots(&seed, taint, &name, 1);
+    gm_fake_roots_make(&seed, taint, &name, 1);
     return name;
 }
 
-static void shards_draw(const struct gm_recipe *recipe, struct gm_hash drawn, struct gm_feed *feed)
+static void feed_shards_randomize(const struct gm_recipe *recipe, struct gm_hash drawn,
+                                  struct gm_feed *feed)
 {
     const uint32_t number = drawn.bytes[1] % (recipe->class_count + 1);
     if (number > 0 && gm_length_class_trains(&recipe->classes[number - 1])) {
@@ -43,7 +44,7 @@ struct gm_feed gm_simulate_feed_make(const struct gm_market_sim *sim, const stru
         feed.update_count = step - 1;
         feed.rows = fake_blob_hash(job, step, ROWS, taint);
         if (sim->losses_vary)
-            shards_draw(&job->recipe, fake_blob_hash(job, step, ROWS, 0), &feed);
+            feed_shards_randomize(&job->recipe, fake_blob_hash(job, step, ROWS, 0), &feed);
         if (step + 1 == job->recipe.step_count)
             feed.rollout_count = 0;
     } else {
@@ -79,7 +80,7 @@ struct gm_hash gm_simulate_forged_answers_hash(const struct gm_sim_job *job, uin
 static bool answers_are_of_kind(const struct gm_sim_job *job, uint32_t step,
                                 const struct gm_hash *answers, uint32_t what)
 {
-    const struct gm_hash name = fake_blob_hash(job, step, what, gm_fake_taint(answers));
+    const struct gm_hash name = fake_blob_hash(job, step, what, gm_fake_root_taint_read(answers));
     return gm_hash_equal(&name, answers);
 }
 
@@ -155,7 +156,8 @@ enum gm_status gm_simulate_feed_next(struct gm_sim_broker *at, const struct gm_k
         if (!can_read(at, buyer, &answers))
             return GM_OK;
     }
-    const struct gm_feed feed = gm_simulate_feed_make(at->sim, job, step, gm_fake_taint(&answers));
+    const struct gm_feed feed =
+        gm_simulate_feed_make(at->sim, job, step, gm_fake_root_taint_read(&answers));
     if (feed.shard_count > 0)
         GM_TRY(
             gm_simulate_blob_stage(at, buyer, &feed.rows, gm_feed_rows_bytes(recipe, &feed), err));
@@ -173,7 +175,7 @@ enum gm_status gm_simulate_jobs_feed(struct gm_market_sim *sim, struct gm_error 
 {
     for (size_t i = 0; i < sim->job_count; i++) {
         const struct gm_sim_job *job = &sim->jobs[i];
-        const struct gm_key_public buyer = gm_simulate_buyer(sim, job);
+        const struct gm_key_public buyer = gm_simulate_buyer_key(sim, job);
         struct gm_message feed;
         const struct gm_message *reply;
         if (!job->recipe.fed || sim->out->jobs[i].ended_ms != 0)

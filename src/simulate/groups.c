@@ -7,12 +7,13 @@
 /* The disk speed at which a joining device loads the base model. */
 static const double DISK_BYTES_PER_MS = 1e6;
 
-struct gm_machine *gm_machine_host(const struct gm_market_sim *sim, struct gm_machine *machine)
+struct gm_machine *gm_machine_group_first_device(const struct gm_market_sim *sim,
+                                                 struct gm_machine *machine)
 {
     return sim->options.groups ? machine - machine->slot : machine;
 }
 
-static void leads_assign(const struct gm_market_sim *sim, struct gm_machine *devices)
+static void group_leaders_assign(const struct gm_market_sim *sim, struct gm_machine *devices)
 {
     struct gm_group_slot slots[GM_SLOTS_MAX];
     for (uint32_t i = 0; i < sim->options.slot_count; i++) {
@@ -31,19 +32,19 @@ static bool can_be_borrowed_by(const struct gm_machine *device, const struct gm_
     return device->lead == lead->slot && device->borrower == NULL && !device->lost;
 }
 
-uint64_t gm_simulate_group_borrow(struct gm_market_sim *sim, struct gm_machine *lead,
-                                  struct gm_sim_segment *segment)
+uint64_t gm_simulate_group_devices_borrow(struct gm_market_sim *sim, struct gm_machine *lead,
+                                          struct gm_sim_segment *segment)
 {
     const struct gm_sim_job *job = segment->job;
     struct gm_machine *devices = lead - lead->slot;
     const uint64_t frozen_bytes = gm_job_frozen_bytes(&job->inner, &job->inner_programs);
     uint32_t wanted = 1;
     bool loads = false;
-    gm_simulate_group_return(sim, lead);
+    gm_simulate_group_devices_release(sim, lead);
     segment->device_count = 1;
     if (!sim->options.groups)
         return 0;
-    leads_assign(sim, devices);
+    group_leaders_assign(sim, devices);
     for (uint32_t i = 0; (lead->loaded == job || frozen_bytes == 0) && i < sim->options.slot_count;
          i++)
         wanted += can_be_borrowed_by(&devices[i], lead);
@@ -72,7 +73,7 @@ double gm_simulate_group_saved_ms(const struct gm_sim_segment *segment,
     return shard_count * times->shard_ms * (1 - 1 / gm_group_speedup(&step, segment->device_count));
 }
 
-void gm_simulate_group_recall(struct gm_market_sim *sim, struct gm_machine *device)
+void gm_simulate_lent_device_reclaim(struct gm_market_sim *sim, struct gm_machine *device)
 {
     device->lead = GM_GROUP_NO_LEAD;
     if (device->borrower == NULL)
@@ -82,7 +83,7 @@ void gm_simulate_group_recall(struct gm_market_sim *sim, struct gm_machine *devi
     sim->recalls++;
 }
 
-void gm_simulate_group_return(const struct gm_market_sim *sim, struct gm_machine *lead)
+void gm_simulate_group_devices_release(const struct gm_market_sim *sim, struct gm_machine *lead)
 {
     struct gm_machine *devices = lead - lead->slot;
     lead->lost_member = false;
@@ -110,6 +111,6 @@ enum gm_status gm_simulate_group_step_end(struct gm_market_sim *sim, struct gm_m
     }
     *repeats = lead->lost_member;
     sim->group_steps += shared && !*repeats;
-    gm_simulate_group_return(sim, lead);
+    gm_simulate_group_devices_release(sim, lead);
     return GM_OK;
 }

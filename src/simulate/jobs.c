@@ -7,7 +7,7 @@
 #include "simulate/state.h"
 #include "trust/blake3/blake3.h"
 
-static void sizes_find(struct gm_sim_job *job)
+static void job_cost_and_sizes_compute(struct gm_sim_job *job)
 {
     const struct gm_recipe_programs *programs = &job->inner_programs;
     const struct gm_program *gradient = programs->gradient;
@@ -27,8 +27,8 @@ static void sizes_find(struct gm_sim_job *job)
 
 /* Makes one copy of a job. Each copy has another seed, so that its tasks and results are
    distinct. */
-static enum gm_status copy_make(struct gm_sim_job *job, const struct gm_simulate_job *given,
-                                uint32_t copy, struct gm_error *err)
+static enum gm_status job_copy_make(struct gm_sim_job *job, const struct gm_simulate_job *given,
+                                    uint32_t copy, struct gm_error *err)
 {
     job->given = given;
     job->recipe = *given->recipe;
@@ -36,7 +36,7 @@ static enum gm_status copy_make(struct gm_sim_job *job, const struct gm_simulate
     job->inner = gm_diloco_inner(&job->recipe);
     job->inner_programs = gm_diloco_inner_programs(given->programs);
     if (gm_segment_suits(&job->inner))
-        sizes_find(job);
+        job_cost_and_sizes_compute(job);
     job->step_ms = gm_mem_new(job->inner.step_count, sizeof *job->step_ms);
     job->shard_ms = gm_mem_new(job->recipe.shard_count, sizeof *job->shard_ms);
     gm_buf_init(&job->encoding, GM_RECIPE_ENCODED_MAX);
@@ -57,7 +57,7 @@ enum gm_status gm_simulate_jobs_make(struct gm_market_sim *sim, const struct gm_
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     sim->job_count = sim->out->job_count = count * copies;
     for (size_t i = 0; i < sim->job_count; i++)
-        GM_TRY(copy_make(&sim->jobs[i], &jobs[i / copies], (uint32_t)(i % copies), err));
+        GM_TRY(job_copy_make(&sim->jobs[i], &jobs[i / copies], (uint32_t)(i % copies), err));
     return GM_OK;
 }
 
@@ -123,7 +123,7 @@ void gm_simulate_task_time_record(const struct gm_machine *machine,
 
 /* Returns how many training steps come before the job's `step`. For a DiLoCo job, `step` is a
    round, and the inner steps of all replicas count. */
-static uint32_t steps_before(const struct gm_recipe *recipe, uint32_t step)
+static uint32_t training_steps_before(const struct gm_recipe *recipe, uint32_t step)
 {
     return gm_diloco_is_outer(recipe)
                ? recipe->diloco.replicas * gm_diloco_steps_after(&recipe->diloco, step)
@@ -133,7 +133,7 @@ static uint32_t steps_before(const struct gm_recipe *recipe, uint32_t step)
 static double rounds_flops(const struct gm_sim_job *job)
 {
     double flops =
-        (double)job->cost.step_flops * steps_before(&job->recipe, job->recipe.step_count);
+        (double)job->cost.step_flops * training_steps_before(&job->recipe, job->recipe.step_count);
     for (uint32_t round = 0; round <= job->recipe.step_count; round++)
         flops += gm_graph_evaluates(&job->recipe, round) ? (double)job->cost.evaluate_flops : 0;
     return flops;
@@ -155,7 +155,7 @@ static void job_progress_record(const struct gm_broker_job *job, struct gm_simul
 {
     if (job == NULL || job->kept_count == 0)
         return;
-    out->forged = gm_fake_taint(&job->kept[job->kept_count - 1]->roots[0]) != 0;
+    out->forged = gm_fake_root_taint_read(&job->kept[job->kept_count - 1]->roots[0]) != 0;
     out->doubtful_steps = job->doubtful_steps;
     for (size_t i = 0; i < job->task_count; i++) {
         const struct gm_broker_task *task = job->tasks[i];
@@ -177,7 +177,7 @@ void gm_simulate_jobs_summarize(struct gm_market_sim *sim)
         const struct gm_sim_job *job = &sim->jobs[i];
         struct gm_simulated_job *out = &sim->out->jobs[i];
         double useful_ms = 0;
-        for (uint32_t step = 0; step < steps_before(&job->recipe, out->step); step++)
+        for (uint32_t step = 0; step < training_steps_before(&job->recipe, out->step); step++)
             useful_ms += (double)job->step_ms[step];
         job_progress_record(gm_simulate_broker_job(sim, i), out);
         out->alone_s =

@@ -43,8 +43,8 @@ void gm_line_reservations_cancel(struct gm_line *line, uint64_t now_ms)
     line->free_ms = now_ms;
 }
 
-uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machine,
-                            uint64_t after_ms, double compute_ms)
+uint64_t gm_machine_compute_reserve(struct gm_market_sim *sim, struct gm_machine *machine,
+                                    uint64_t after_ms, double compute_ms)
 {
     /* Carry the fraction of a millisecond over, so that very short tasks add up. */
     const uint64_t whole_ms = (uint64_t)(compute_ms + machine->device_rest_ms);
@@ -56,12 +56,12 @@ uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machin
 
 /* Simulates a transfer over one direction of both the worker's link and the broker's. Returns the
    ms until the slower of the two is done. */
-static uint64_t transfer(struct gm_market_sim *sim, struct gm_machine *machine,
-                         struct gm_line *shared, uint64_t bytes)
+static uint64_t transfer_simulate_ms(struct gm_market_sim *sim, struct gm_machine *machine,
+                                     struct gm_line *shared, uint64_t bytes)
 {
     if (machine->trusted || bytes == 0)
         return 1;
-    machine = gm_machine_host(sim, machine);
+    machine = gm_machine_group_first_device(sim, machine);
     const bool up = shared == &sim->line_in;
     struct gm_line *own = up ? &machine->up : &machine->down;
     (void)resource_reserve(own, sim->now_ms,
@@ -78,18 +78,18 @@ static uint64_t transfer(struct gm_market_sim *sim, struct gm_machine *machine,
 
 uint64_t gm_machine_upload(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes)
 {
-    return transfer(sim, machine, &sim->line_in, bytes);
+    return transfer_simulate_ms(sim, machine, &sim->line_in, bytes);
 }
 
 uint64_t gm_machine_download(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes)
 {
-    return transfer(sim, machine, &sim->line_out, bytes);
+    return transfer_simulate_ms(sim, machine, &sim->line_out, bytes);
 }
 
 uint64_t gm_machine_download_bulk(struct gm_market_sim *sim, struct gm_machine *machine,
                                   uint64_t bytes)
 {
-    return transfer(sim, machine, &sim->line_bases, bytes);
+    return transfer_simulate_ms(sim, machine, &sim->line_bases, bytes);
 }
 
 uint64_t gm_machine_base_fetch(struct gm_market_sim *sim, struct gm_machine *machine,
@@ -97,7 +97,7 @@ uint64_t gm_machine_base_fetch(struct gm_market_sim *sim, struct gm_machine *mac
 {
     const uint64_t model = UINT64_C(1)
                            << ((size_t)(job - sim->jobs) / sim->options.copy_count % 64);
-    uint64_t *models = &gm_machine_host(sim, machine)->models;
+    uint64_t *models = &gm_machine_group_first_device(sim, machine)->models;
     uint64_t base_bytes = 0;
     for (uint32_t i = 0; i < program->input_count && (*models & model) == 0; i++) {
         if (program->inputs[i].frozen)

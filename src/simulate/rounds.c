@@ -18,7 +18,7 @@ static uint32_t missing_update_count(const struct gm_sim_round *held,
     return recomputed ? UINT32_MAX : count;
 }
 
-static double program_ms(const struct gm_machine *machine, const struct gm_program *program)
+static double traced_program_ms(const struct gm_machine *machine, const struct gm_program *program)
 {
     return gm_machine_task_ms(machine, program, gm_program_flops(program), true);
 }
@@ -37,9 +37,9 @@ uint64_t gm_simulate_round_open(struct gm_market_sim *sim, struct gm_machine *ma
     const bool whole = lacked > terms->update_count;
     const uint64_t bytes = whole ? job->weights_bytes : lacked * job->update_bytes;
     double ms =
-        gm_speed_copy_ms(job->weights_bytes) + program_ms(machine, programs[GM_DILOCO_INIT]);
+        gm_speed_copy_ms(job->weights_bytes) + traced_program_ms(machine, programs[GM_DILOCO_INIT]);
     if (!whole && lacked > 0)
-        ms += lacked * program_ms(machine, programs[GM_DILOCO_APPLY]) +
+        ms += lacked * traced_program_ms(machine, programs[GM_DILOCO_APPLY]) +
               gm_speed_copy_ms(bytes + job->weights_bytes);
     machine->round = round;
     sim->out->jobs[job - sim->jobs].down_bytes += machine->trusted ? 0 : bytes;

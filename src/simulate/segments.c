@@ -76,8 +76,8 @@ static double task_ms(const struct gm_machine *machine, const struct gm_sim_job 
                : gm_machine_task_ms(machine, program, gm_program_flops(program), traced);
 }
 
-static double fed_step_ms(const struct gm_sim_segment *segment, const struct gm_sim_times *times,
-                          const struct gm_feed *feed)
+static double rollout_step_ms(const struct gm_sim_segment *segment,
+                              const struct gm_sim_times *times, const struct gm_feed *feed)
 {
     const struct gm_feed_cost *cost = &segment->job->cost.fed;
     const uint32_t idle = segment->job->inner.shard_count - feed->shard_count;
@@ -100,7 +100,7 @@ static double step_ms(const struct gm_market_sim *sim, const struct gm_sim_segme
     const struct gm_feed feed = gm_simulate_feed_make(sim, segment->job, step, 0);
     const double evaluation_ms = gm_evaluation_task_count(recipe) * times->evaluate_ms;
     if (recipe->fed)
-        return fed_step_ms(segment, times, &feed);
+        return rollout_step_ms(segment, times, &feed);
     if (!gm_segment_step_trains(recipe, step))
         return evaluation_ms;
     const int evaluations =
@@ -110,8 +110,8 @@ static double step_ms(const struct gm_market_sim *sim, const struct gm_sim_segme
            (gm_segment_step_ends_replica(recipe, step) ? times->pack_ms : 0);
 }
 
-static struct gm_sim_times times_find(const struct gm_machine *machine,
-                                      const struct gm_sim_job *job, bool traced)
+static struct gm_sim_times task_times_estimate(const struct gm_machine *machine,
+                                               const struct gm_sim_job *job, bool traced)
 {
     struct gm_sim_times times = {
         .shard_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_GRADIENT}, traced),
@@ -199,7 +199,7 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     segment->root_count = terms.state_count;
     for (uint32_t i = 0; i < terms.state_count; i++) {
         segment->state[i] = terms.state[i];
-        const uint64_t taint = gm_fake_taint(&terms.state[i]);
+        const uint64_t taint = gm_fake_root_taint_read(&terms.state[i]);
         segment->taint = taint > segment->taint ? taint : segment->taint;
     }
     segment->opened = (struct gm_worker_opened){recipe, segment->job->cost};
@@ -207,7 +207,7 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     gm_buf_init(&segment->results, SIZE_MAX);
     gm_buf_init(&segment->answers, SIZE_MAX);
     for (int traced = 0; traced <= 1; traced++)
-        segment->times[traced] = times_find(machine, segment->job, traced);
+        segment->times[traced] = task_times_estimate(machine, segment->job, traced);
     const struct gm_hash start = gm_state_root(terms.state, terms.state_count);
     uint64_t ready_ms;
     segment->starved = inputs_are_missing(machine, worker_at(sim, index), &terms,
@@ -258,12 +258,12 @@ static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index,
                       gm_segment_step_is_disputed(&segment->terms, segment->step);
     const double hold_ms = gm_speed_state_copy_stall_ms(
         job->state_bytes, segment->times[true].step_ms, job->inner.shard_count);
-    fetch_ms += gm_simulate_group_borrow(sim, machine, segment);
+    fetch_ms += gm_simulate_group_devices_borrow(sim, machine, segment);
     const double ms = step_ms(sim, segment, segment->step) +
                       (held ? hold_ms / state_copy_interval_steps(segment, segment->step) : 0);
     metrics_of(sim, segment)->device_s += ms / 1000;
     return segment_event_put(sim, index, GM_SIMULATE_EVENT_STEPPED,
-                             gm_machine_compute(sim, machine, fetch_ms, ms));
+                             gm_machine_compute_reserve(sim, machine, fetch_ms, ms));
 }
 
 static uint64_t step_forgery_taint(struct gm_market_sim *sim, uint32_t index,
@@ -300,7 +300,7 @@ static void state_advance(struct gm_sim_segment *segment, const struct gm_recipe
         return;
     segment->root_count =
         gm_segment_step_ends_replica(recipe, step) ? GM_REPLICA_OUTPUTS : recipe->state_count;
-    gm_fake_roots(&seed, segment->taint, segment->state, segment->root_count);
+    gm_fake_roots_make(&seed, segment->taint, segment->state, segment->root_count);
 }
 
 /* Returns the bits of the fake validation loss of the state before `step`. */
@@ -342,7 +342,8 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
                                 ? cheater_id(machine, index)
                                 : 0;
     const uint64_t lie = tokens != 0 ? GM_FAKE_TOKEN_LIE : forged;
-    const uint64_t taint = gm_u64_max(segment->taint, gm_fake_taint(&own.feed.rows)) + forged;
+    const uint64_t taint =
+        gm_u64_max(segment->taint, gm_fake_root_taint_read(&own.feed.rows)) + forged;
     segment->step++;
     segment->taint = trains ? taint : segment->taint;
     state_advance(segment, recipe, step);
@@ -364,8 +365,8 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
             &commit);
     /* The trace's taint marks a forgery in this step alone, and tells an audit what it can find. */
     if (gm_segment_step_is_traced(&segment->terms, step))
-        gm_fake_roots(&commit.state, lie, &commit.trace, 1);
-    gm_fake_roots(&commit.trace, index, segment->attestations, commit.task_count);
+        gm_fake_roots_make(&commit.state, lie, &commit.trace, 1);
+    gm_fake_roots_make(&commit.trace, index, segment->attestations, commit.task_count);
     if (step == segment->first && trains && !recipe->fed)
         results_make(segment);
     segment->stepped = (struct gm_worker_stepped){
@@ -390,8 +391,8 @@ static struct gm_worker_answer evidence_of(const struct gm_sim_segment *segment,
     return blob;
 }
 
-static enum gm_status evidence_keep(struct gm_market_sim *sim, uint32_t index,
-                                    struct gm_worker_answer blob, double ms)
+static enum gm_status evidence_blob_record(struct gm_market_sim *sim, uint32_t index,
+                                           struct gm_worker_answer blob, double ms)
 {
     struct gm_sim_segment *segment = &worker_at(sim, index)->segment;
     gm_buf_append(&segment->evidence, &blob, sizeof blob);
@@ -400,7 +401,7 @@ static enum gm_status evidence_keep(struct gm_market_sim *sim, uint32_t index,
     metrics_of(sim, segment)->device_s += ms / 1000;
     metrics_of(sim, segment)->evidence_bytes += blob.size_bytes;
     return segment_event_put(sim, index, GM_SIMULATE_EVENT_EVIDENCE_MADE,
-                             gm_machine_compute(sim, machine_of(sim, index), 0, ms));
+                             gm_machine_compute_reserve(sim, machine_of(sim, index), 0, ms));
 }
 
 static enum gm_status answers_begin(struct gm_market_sim *sim, uint32_t index, uint32_t step)
@@ -411,7 +412,7 @@ static enum gm_status answers_begin(struct gm_market_sim *sim, uint32_t index, u
     GM_TRY(segment->answers.status);
     memcpy(&blob.root, segment->answers.data + (step - segment->first) * sizeof blob.root,
            sizeof blob.root);
-    return evidence_keep(sim, index, blob, 0);
+    return evidence_blob_record(sim, index, blob, 0);
 }
 
 /* Simulates making audit evidence. The step, or its one challenged gradient, is rerun from the
@@ -435,7 +436,7 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
     const double whole_ms = segment->times[true].step_ms - saved_ms;
     const double again_ms = saved_ms > 0 ? segment->times[true].shard_ms : 0;
     double ms =
-        2 * gm_speed_copy_ms(job->state_bytes) + gm_speed_answer_ms(&cost) +
+        2 * gm_speed_copy_ms(job->state_bytes) + gm_speed_audit_answer_ms(&cost) +
         (query->step % state_copy_interval_steps(segment, query->step)) * whole_ms +
         (gm_query_is_single_gradient(query, &recipe, &alone) ? task_ms(machine, job, alone, true)
          : gm_segment_step_trains(&recipe, query->step)      ? whole_ms + again_ms
@@ -448,7 +449,7 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
     gm_simulate_random_bytes(sim, blob.root.bytes, GM_HASH_SIZE);
     blob.size_bytes = cost.size_bytes;
     sim->out->audits += query->kind == GM_QUERY_AUDIT;
-    return evidence_keep(sim, index, blob, ms);
+    return evidence_blob_record(sim, index, blob, ms);
 }
 
 /* ---- uploads ---- */
@@ -511,9 +512,9 @@ static enum gm_status state_upload_finish(struct gm_market_sim *sim, uint32_t in
 
 /* ---- actions and their outcomes ---- */
 
-enum gm_status gm_simulate_segment_act(struct gm_market_sim *sim, uint32_t index,
-                                       const struct gm_worker_actions *actions,
-                                       struct gm_error *err)
+enum gm_status gm_simulate_segment_actions_run(struct gm_market_sim *sim, uint32_t index,
+                                               const struct gm_worker_actions *actions,
+                                               struct gm_error *err)
 {
     struct gm_sim_segment *segment = &worker_at(sim, index)->segment;
     if (!actions->segment.active) {
@@ -537,9 +538,9 @@ enum gm_status gm_simulate_segment_act(struct gm_market_sim *sim, uint32_t index
     return actions->upload ? upload_begin(sim, index, actions) : GM_OK;
 }
 
-enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
-                                           const struct gm_simulate_event *moment,
-                                           struct gm_worker_event *event)
+enum gm_status gm_simulate_segment_event_handle(struct gm_market_sim *sim,
+                                                const struct gm_simulate_event *moment,
+                                                struct gm_worker_event *event)
 {
     struct gm_simulate_worker *hand = worker_at(sim, moment->hand);
     struct gm_sim_segment *segment = &hand->segment;

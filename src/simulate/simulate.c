@@ -18,7 +18,7 @@ static void key_make(struct gm_market_sim *sim, struct gm_key *key)
     gm_key_from_seed(key, seed);
 }
 
-static uint64_t rate_draw(struct gm_market_sim *sim, uint64_t mean)
+static uint64_t random_rate_near(struct gm_market_sim *sim, uint64_t mean)
 {
     return sim->options.identical ? mean : gm_simulate_random_near(sim, mean);
 }
@@ -34,8 +34,9 @@ static void machine_make(struct gm_market_sim *sim, struct gm_machine *machine, 
     machine->profiles = GM_PROFILES_ALL;
     machine->segment_bytes = options->segment_bytes;
     machine->flops_per_s = machine->claimed_flops_per_s =
-        machine->trusted ? options->trusted_flops_per_s : rate_draw(sim, options->flops_per_s);
-    machine->up_bytes_per_s = rate_draw(sim, options->up_bytes_per_s);
+        machine->trusted ? options->trusted_flops_per_s
+                         : random_rate_near(sim, options->flops_per_s);
+    machine->up_bytes_per_s = random_rate_near(sim, options->up_bytes_per_s);
     machine->down_bytes_per_s =
         (uint64_t)((double)machine->up_bytes_per_s / (double)options->up_bytes_per_s *
                    (double)options->down_bytes_per_s);
@@ -139,7 +140,7 @@ static enum gm_status broker_faults_inject(struct gm_sim_broker *at, struct gm_e
     struct gm_broker_event pause = {.kind = GM_BROKER_PAUSE,
                                     .reason = full ? "the disk is full" : NULL};
     at->paused = full;
-    return gm_simulate_broker_event(at, &pause, err);
+    return gm_simulate_broker_event_handle(at, &pause, err);
 }
 
 static bool is_banned(const struct gm_machine *machine)
@@ -182,9 +183,9 @@ static enum gm_status second_tick_handle(struct gm_market_sim *sim,
         struct gm_broker_event tick = {.kind = GM_BROKER_TICK,
                                        .cut_off = at->cut_ms != 0 && sim->now_ms >= at->cut_ms &&
                                                   sim->now_ms < at->online_ms};
-        GM_TRY(gm_simulate_broker_event(at, &tick, err));
+        GM_TRY(gm_simulate_broker_event_handle(at, &tick, err));
         if (at->config.partition_count != 0)
-            GM_TRY(gm_simulate_broker_exchange(at, err));
+            GM_TRY(gm_simulate_broker_peers_sync(at, err));
     }
     return worker_churn_simulate(sim, err);
 }
@@ -244,7 +245,7 @@ static void job_explain(struct gm_market_sim *sim, const struct gm_broker_job *j
     gm_buf_append(out, "\n", 1);
 }
 
-static bool all_ended(struct gm_market_sim *sim)
+static bool job_ends_poll(struct gm_market_sim *sim)
 {
     bool ended = true;
     for (size_t i = 0; i < sim->job_count; i++) {
@@ -267,14 +268,14 @@ static bool all_ended(struct gm_market_sim *sim)
     return ended;
 }
 
-static enum gm_status run(struct gm_market_sim *sim, struct gm_error *err)
+static enum gm_status simulation_run(struct gm_market_sim *sim, struct gm_error *err)
 {
     enum gm_simulate_event_kind kind;
     uint64_t looked_ms = 0;
     for (size_t i = 0; i < sim->broker_count; i++)
         GM_TRY(gm_simulate_broker_start(&sim->brokers[i], err));
     for (size_t i = 0; i < sim->job_count; i++)
-        GM_TRY(gm_simulate_submit(sim, i, err));
+        GM_TRY(gm_simulate_job_submit(sim, i, err));
     GM_TRY(watch_hook_call(sim, err));
     GM_TRY(gm_simulate_begin(sim, err));
     while (sim->now_ms < sim->options.limit_ms) {
@@ -283,7 +284,7 @@ static enum gm_status run(struct gm_market_sim *sim, struct gm_error *err)
         if (sim->now_ms < looked_ms + SECOND_MS)
             continue;
         looked_ms = sim->now_ms;
-        if (all_ended(sim))
+        if (job_ends_poll(sim))
             return GM_OK;
         GM_TRY(gm_simulate_jobs_feed(sim, err));
         if (sim->options.stop != NULL && atomic_load(sim->options.stop))
@@ -347,7 +348,7 @@ enum gm_status gm_simulate(const struct gm_simulate_options *options,
     struct gm_market_sim sim;
     enum gm_status status = gm_simulate_init(&sim, options, jobs, job_count, out, err);
     if (status == GM_OK)
-        status = run(&sim, err);
+        status = simulation_run(&sim, err);
     if (status == GM_OK || status == GM_CANCELLED)
         results_summarize(&sim);
     if (status == GM_OK)

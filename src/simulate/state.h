@@ -362,8 +362,8 @@ double gm_machine_task_ms(const struct gm_machine *machine, const struct gm_prog
 double gm_machine_outer_step_ms(const struct gm_machine *machine, const struct gm_program *program);
 enum { GM_MACHINE_OPEN_MS = 1000 }; /* time to read and plan a segment's recipe and programs */
 /* These reserve the device or link, and return the milliseconds until the work is done. */
-uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machine,
-                            uint64_t after_ms, double compute_ms);
+uint64_t gm_machine_compute_reserve(struct gm_market_sim *sim, struct gm_machine *machine,
+                                    uint64_t after_ms, double compute_ms);
 uint64_t gm_machine_upload(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes);
 uint64_t gm_machine_download(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes);
 /* Like gm_machine_download, but for a download so large that smaller ones overtake it. */
@@ -376,7 +376,7 @@ uint64_t gm_machine_base_fetch(struct gm_market_sim *sim, struct gm_machine *mac
 void gm_line_reservations_cancel(struct gm_line *line, uint64_t now_ms);
 
 /* ---- a broker's blobs (blobs.c) ---- */
-struct gm_broker_blobs gm_simulate_blobs(struct gm_sim_broker *at);
+struct gm_broker_blobs gm_simulate_blob_callbacks(struct gm_sim_broker *at);
 /* Adds a blob's hash to the table, unless it is already there. */
 enum gm_status gm_simulate_blob_add(struct gm_blob_table *blobs,
                                     const struct gm_hash *root) GM_MUST_USE;
@@ -402,8 +402,9 @@ enum gm_status gm_simulate_broker_load(struct gm_sim_broker *at, struct gm_broke
 /* Starts the broker. If it is already running, this simulates a crash and a restart. */
 enum gm_status gm_simulate_broker_start(struct gm_sim_broker *at, struct gm_error *err) GM_MUST_USE;
 /* Has the broker handle an event, store its decision and reply. A crash increments at->life. */
-enum gm_status gm_simulate_broker_event(struct gm_sim_broker *at, struct gm_broker_event *event,
-                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_simulate_broker_event_handle(struct gm_sim_broker *at,
+                                               struct gm_broker_event *event,
+                                               struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_simulate_broker_receive(const struct gm_simulate_event *moment,
                                           struct gm_error *err) GM_MUST_USE;
 /* Closes the machine's connections, and tells the broker that its requests are abandoned. */
@@ -412,8 +413,8 @@ enum gm_status gm_simulate_connections_close(struct gm_market_sim *sim, size_t m
 enum gm_status gm_simulate_broker_check_end(const struct gm_simulate_event *moment,
                                             struct gm_error *err) GM_MUST_USE;
 /* Delivers the other partitions' notices and messages to this broker. */
-enum gm_status gm_simulate_broker_exchange(struct gm_sim_broker *at,
-                                           struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_simulate_broker_peers_sync(struct gm_sim_broker *at,
+                                             struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_simulate_broker_ledger_check(const struct gm_sim_broker *at,
                                                struct gm_error *err) GM_MUST_USE;
 struct gm_broker_time gm_simulate_broker_now(const struct gm_sim_broker *at);
@@ -432,14 +433,14 @@ enum gm_status gm_simulate_request(struct gm_sim_broker *at, const struct gm_key
 enum gm_status gm_simulate_blob_stage(struct gm_sim_broker *at, const struct gm_key_public *buyer,
                                       const struct gm_hash *root, uint64_t size_bytes,
                                       struct gm_error *err) GM_MUST_USE;
-struct gm_key_public gm_simulate_buyer(const struct gm_market_sim *sim,
-                                       const struct gm_sim_job *job);
+struct gm_key_public gm_simulate_buyer_key(const struct gm_market_sim *sim,
+                                           const struct gm_sim_job *job);
 /* Uploads all the blobs that the job needs. */
 enum gm_status gm_simulate_stage(struct gm_sim_broker *at, const struct gm_key_public *buyer,
                                  const struct gm_sim_job *job, struct gm_error *err) GM_MUST_USE;
 /* Gives the buyer credits, uploads the job's blobs, and submits it to the first broker. */
-enum gm_status gm_simulate_submit(struct gm_market_sim *sim, size_t job,
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_simulate_job_submit(struct gm_market_sim *sim, size_t job,
+                                      struct gm_error *err) GM_MUST_USE;
 const struct gm_broker_job *gm_simulate_broker_job(const struct gm_market_sim *sim, size_t job);
 
 /* ---- fed jobs, whose buyer supplies each step's data while they run (feeds.c) ---- */
@@ -467,7 +468,7 @@ enum gm_status gm_simulate_feed_next(struct gm_sim_broker *at, const struct gm_k
                                      const struct gm_sim_job *job,
                                      const uint8_t id[static GM_ID_BYTES], struct gm_message *out,
                                      struct gm_error *err) GM_MUST_USE;
-/* Sends the next step's data to each job from gm_simulate_submit that is waiting for it. */
+/* Sends the next step's data to each job from gm_simulate_job_submit that is waiting for it. */
 enum gm_status gm_simulate_jobs_feed(struct gm_market_sim *sim, struct gm_error *err) GM_MUST_USE;
 
 /* ---- workers (workers.c) ---- */
@@ -494,31 +495,32 @@ enum gm_status gm_simulate_message_post(struct gm_market_sim *sim, uint32_t hand
 void gm_simulate_work_end(struct gm_market_sim *sim, struct gm_machine *machine);
 
 /* ---- single tasks (tasks.c) ---- */
-enum gm_status gm_simulate_task_act(struct gm_market_sim *sim, uint32_t index,
-                                    const struct gm_worker_actions *actions,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_simulate_task_actions_run(struct gm_market_sim *sim, uint32_t index,
+                                            const struct gm_worker_actions *actions,
+                                            struct gm_error *err) GM_MUST_USE;
 /* Translates a task's simulation event into the worker's event; a tick if there is no news. */
-enum gm_status gm_simulate_task_outcome(struct gm_market_sim *sim,
-                                        const struct gm_simulate_event *moment,
-                                        struct gm_worker_event *event) GM_MUST_USE;
+enum gm_status gm_simulate_task_event_handle(struct gm_market_sim *sim,
+                                             const struct gm_simulate_event *moment,
+                                             struct gm_worker_event *event) GM_MUST_USE;
 /* Returns the job's program that this task runs, or NULL if there is none. */
 const struct gm_program *gm_simulate_program_of(const struct gm_simulate_job *job,
                                                 const struct gm_task *task);
 
 /* ---- several devices of one worker computing a segment together (groups.c) ---- */
 /* Returns the device whose entry models the network link and disk that `machine` uses. */
-struct gm_machine *gm_machine_host(const struct gm_market_sim *sim, struct gm_machine *machine);
+struct gm_machine *gm_machine_group_first_device(const struct gm_market_sim *sim,
+                                                 struct gm_machine *machine);
 /* Borrows idle devices for a step and sets `device_count`. Returns their start-up time in ms. */
-uint64_t gm_simulate_group_borrow(struct gm_market_sim *sim, struct gm_machine *lead,
-                                  struct gm_sim_segment *segment);
+uint64_t gm_simulate_group_devices_borrow(struct gm_market_sim *sim, struct gm_machine *lead,
+                                          struct gm_sim_segment *segment);
 /* Returns the time that the borrowed devices save in a step of `shard_count` shards. */
 double gm_simulate_group_saved_ms(const struct gm_sim_segment *segment,
                                   const struct gm_sim_times *times, uint32_t shard_count);
-void gm_simulate_group_return(const struct gm_market_sim *sim, struct gm_machine *lead);
+void gm_simulate_group_devices_release(const struct gm_market_sim *sim, struct gm_machine *lead);
 /* Releases the borrowed devices after a step. *repeats is set if one was lost or recalled. */
 enum gm_status gm_simulate_group_step_end(struct gm_market_sim *sim, struct gm_machine *lead,
                                           bool *repeats) GM_MUST_USE;
-void gm_simulate_group_recall(struct gm_market_sim *sim, struct gm_machine *device);
+void gm_simulate_lent_device_reclaim(struct gm_market_sim *sim, struct gm_machine *device);
 
 /* ---- the rounds of DiLoCo (rounds.c) ---- */
 /* Brings the segment's weights to the machine. Returns the ms until its first step can begin. */
@@ -526,13 +528,13 @@ uint64_t gm_simulate_round_open(struct gm_market_sim *sim, struct gm_machine *ma
                                 const struct gm_sim_job *job, const struct gm_segment *terms);
 
 /* ---- segments (segments.c) and their evidence (evidence.c) ---- */
-enum gm_status gm_simulate_segment_act(struct gm_market_sim *sim, uint32_t index,
-                                       const struct gm_worker_actions *actions,
-                                       struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_simulate_segment_actions_run(struct gm_market_sim *sim, uint32_t index,
+                                               const struct gm_worker_actions *actions,
+                                               struct gm_error *err) GM_MUST_USE;
 /* Translates a segment's simulation event into the worker's event; a tick if there is no news. */
-enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
-                                           const struct gm_simulate_event *moment,
-                                           struct gm_worker_event *event) GM_MUST_USE;
+enum gm_status gm_simulate_segment_event_handle(struct gm_market_sim *sim,
+                                                const struct gm_simulate_event *moment,
+                                                struct gm_worker_event *event) GM_MUST_USE;
 void gm_simulate_segment_fini(struct gm_sim_segment *segment);
 enum gm_status gm_simulate_evidence_cost(struct gm_market_sim *sim, const struct gm_sim_job *job,
                                          const struct gm_query *query, struct gm_evidence_cost *out,

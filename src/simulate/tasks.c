@@ -133,10 +133,10 @@ static enum gm_status result_make(struct gm_simulate_worker *hand, uint32_t inde
         return GM_NO_MEMORY;
     hand->roots = roots;
     if (hand->job != NULL)
-        gm_fake_results(&hand->job->recipe, &hand->job->name, task, &seed, taint, roots,
-                        program->output_count);
+        gm_fake_result_roots_make(&hand->job->recipe, &hand->job->name, task, &seed, taint, roots,
+                                  program->output_count);
     else
-        gm_fake_roots(&seed, taint, roots, program->output_count);
+        gm_fake_roots_make(&seed, taint, roots, program->output_count);
     hand->done.diverged = hand->conduct.diverges;
     hand->done.busy_ns = (uint64_t)(hand->conduct.compute_ms * 1e6);
     hand->done.roots = (struct gm_bytes){roots->bytes, program->output_count * sizeof *roots};
@@ -186,7 +186,7 @@ static enum gm_status task_begin(struct gm_market_sim *sim, uint32_t index,
     const uint64_t fetch_ms = base_ms > inputs_ms ? base_ms : inputs_ms;
     return gm_simulate_worker_event_put(
         sim, index, GM_SIMULATE_EVENT_TASK_DONE, actions->number,
-        gm_machine_compute(sim, machine, fetch_ms, hand->conduct.compute_ms));
+        gm_machine_compute_reserve(sim, machine, fetch_ms, hand->conduct.compute_ms));
 }
 
 static enum gm_status task_end(struct gm_market_sim *sim, struct gm_machine *machine,
@@ -240,8 +240,9 @@ static enum gm_worker_event_kind answer_end(const struct gm_machine *machine,
                                                                 : GM_BROKER_OUTCOME_RIGHT;
     if (evasion_of(hand) == GM_EVADES_BY_FAULT)
         return GM_WORKER_ANSWER_SICK;
-    hand->answer = (struct gm_worker_answer){
-        gm_fake_answer(hand->lease, found), lease != NULL ? gm_u64_max(lease->answer_bytes, 1) : 1};
+    hand->answer =
+        (struct gm_worker_answer){gm_fake_audit_answer_hash(hand->lease, found),
+                                  lease != NULL ? gm_u64_max(lease->answer_bytes, 1) : 1};
     return GM_WORKER_ANSWER_READY;
 }
 
@@ -315,8 +316,9 @@ static enum gm_status upload_end(const struct gm_machine *machine,
 
 /* ---- actions and their outcomes ---- */
 
-enum gm_status gm_simulate_task_act(struct gm_market_sim *sim, uint32_t index,
-                                    const struct gm_worker_actions *actions, struct gm_error *err)
+enum gm_status gm_simulate_task_actions_run(struct gm_market_sim *sim, uint32_t index,
+                                            const struct gm_worker_actions *actions,
+                                            struct gm_error *err)
 {
     if (actions->segment.active)
         return GM_OK;
@@ -327,9 +329,9 @@ enum gm_status gm_simulate_task_act(struct gm_market_sim *sim, uint32_t index,
     return actions->upload ? upload_begin(sim, index, actions) : GM_OK;
 }
 
-enum gm_status gm_simulate_task_outcome(struct gm_market_sim *sim,
-                                        const struct gm_simulate_event *moment,
-                                        struct gm_worker_event *event)
+enum gm_status gm_simulate_task_event_handle(struct gm_market_sim *sim,
+                                             const struct gm_simulate_event *moment,
+                                             struct gm_worker_event *event)
 {
     struct gm_machine *machine = &sim->machines[moment->hand / 2];
     struct gm_simulate_worker *hand = &machine->hands[moment->hand % 2];

@@ -29,8 +29,8 @@ enum gm_status gm_simulate_worker_event_put(struct gm_market_sim *sim, uint32_t 
 /* ---- starting and stopping workers ---- */
 
 /* Tick number 0 starts the worker. */
-static enum gm_status tick_put(struct gm_market_sim *sim, uint32_t hand, uint64_t after_ms,
-                               uint64_t number)
+static enum gm_status tick_schedule(struct gm_market_sim *sim, uint32_t hand, uint64_t after_ms,
+                                    uint64_t number)
 {
     worker_at(sim, hand)->ticks = true;
     return gm_simulate_worker_event_put(sim, hand, GM_SIMULATE_EVENT_TICK, number, after_ms);
@@ -72,7 +72,7 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
     struct gm_machine *machine = &sim->machines[index];
     machine->free = machine->lost = machine->closed = false;
     machine->wakes_ms = 0;
-    gm_simulate_group_recall(sim, machine);
+    gm_simulate_lent_device_reclaim(sim, machine);
     for (uint32_t i = 0; i < 2; i++) {
         const struct gm_worker_config config = {.key = &machine->key,
                                                 .broker = sim->key.public_key,
@@ -89,8 +89,8 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
         memset(hand->asked, 0, sizeof hand->asked);
         hand->worker = gm_worker_new(&config);
         if (hand->worker == NULL ||
-            tick_put(sim, (uint32_t)index * 2 + i, gm_simulate_random_draw(sim) % sim->tick_ms,
-                     0) != GM_OK)
+            tick_schedule(sim, (uint32_t)index * 2 + i, gm_simulate_random_draw(sim) % sim->tick_ms,
+                          0) != GM_OK)
             return gm_error_set(err, GM_NO_MEMORY, "no memory for so many workers");
     }
     return GM_OK;
@@ -101,14 +101,14 @@ void gm_simulate_work_end(struct gm_market_sim *sim, struct gm_machine *machine)
     if (machine->busy_since_ms != 0 && !machine->trusted)
         sim->busy_ms += sim->now_ms - machine->busy_since_ms;
     machine->busy_since_ms = 0;
-    gm_simulate_group_return(sim, machine);
+    gm_simulate_group_devices_release(sim, machine);
 }
 
-static void memory_drop(struct gm_market_sim *sim, struct gm_machine *machine)
+static void loaded_state_drop(struct gm_market_sim *sim, struct gm_machine *machine)
 {
     machine->state = (struct gm_hash){{0}};
     machine->round.job = machine->weights_job = machine->loaded = NULL;
-    gm_simulate_group_recall(sim, machine);
+    gm_simulate_lent_device_reclaim(sim, machine);
 }
 
 void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t index)
@@ -122,7 +122,7 @@ void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t index)
         hand->life++;
     }
     gm_simulate_work_end(sim, machine);
-    memory_drop(sim, machine);
+    loaded_state_drop(sim, machine);
     gm_simulate_machine_job_set(sim, machine, NULL);
     gm_line_reservations_cancel(&machine->device, sim->now_ms);
     gm_line_reservations_cancel(&machine->up, sim->now_ms);
@@ -269,7 +269,7 @@ static enum gm_status device_close_apply(struct gm_market_sim *sim, uint32_t ind
         machine->closed = true;
         machine->has_saved_state = actions->saves_state;
         sim->closed_uploads += gm_worker_lease_held(hand->worker);
-        memory_drop(sim, machine);
+        loaded_state_drop(sim, machine);
     }
     if (machine->closed && (actions->run || actions->answer || actions->segment.step ||
                             actions->segment.query != NULL || (actions->upload && lacks)))
@@ -277,8 +277,9 @@ static enum gm_status device_close_apply(struct gm_market_sim *sim, uint32_t ind
     return GM_OK;
 }
 
-static enum gm_status actions_take(struct gm_market_sim *sim, uint32_t index,
-                                   const struct gm_worker_actions *actions, struct gm_error *err)
+static enum gm_status worker_actions_run(struct gm_market_sim *sim, uint32_t index,
+                                         const struct gm_worker_actions *actions,
+                                         struct gm_error *err)
 {
     struct gm_machine *machine = &sim->machines[index / 2];
     struct gm_simulate_worker *hand = worker_at(sim, index);
@@ -290,9 +291,9 @@ static enum gm_status actions_take(struct gm_market_sim *sim, uint32_t index,
     if (actions->run || (actions->upload && !hand->copied && !actions->segment.active))
         GM_TRY(device_check(machine, index, err));
     if (actions->run)
-        gm_simulate_group_recall(sim, machine);
-    GM_TRY(gm_simulate_segment_act(sim, index, actions, err));
-    GM_TRY(gm_simulate_task_act(sim, index, actions, err));
+        gm_simulate_lent_device_reclaim(sim, machine);
+    GM_TRY(gm_simulate_segment_actions_run(sim, index, actions, err));
+    GM_TRY(gm_simulate_task_actions_run(sim, index, actions, err));
     if (actions->reopen)
         GM_TRY(gm_simulate_worker_event_put(sim, index, GM_SIMULATE_EVENT_REOPENED, actions->number,
                                             1 + gm_simulate_random_draw(sim) % REOPEN_MS));
@@ -317,7 +318,7 @@ static enum gm_status worker_step_run(struct gm_market_sim *sim, uint32_t index,
     gm_simulate_random_bytes(sim, event->random, sizeof event->random);
     event->other_bytes = gm_worker_held_bytes(sim->machines[index / 2].hands[1 - index % 2].worker);
     gm_worker_step(hand->worker, event, &actions);
-    GM_TRY(actions_take(sim, index, &actions, err));
+    GM_TRY(worker_actions_run(sim, index, &actions, err));
     if (hand->worker == NULL || hand->ticks)
         return GM_OK;
     /* A worker that waits for a reply or for the device is woken by that event. It needs ticks only
@@ -326,7 +327,7 @@ static enum gm_status worker_step_run(struct gm_market_sim *sim, uint32_t index,
     return phase == GM_WORKER_ASKING ||
                    (phase == GM_WORKER_WAITING && !gm_worker_is_engaged(hand->worker))
                ? GM_OK
-               : tick_put(sim, index, sim->tick_ms, 1);
+               : tick_schedule(sim, index, sim->tick_ms, 1);
 }
 
 /* Hands a free device to whichever of its two workers is waiting for it. */
@@ -370,7 +371,7 @@ enum gm_status gm_simulate_workers_notify(struct gm_market_sim *sim, size_t mach
     return device_hand_over(sim, machine, err);
 }
 
-static void lease_note(struct gm_market_sim *sim, const struct gm_simulate_event *moment)
+static void lease_wait_record(struct gm_market_sim *sim, const struct gm_simulate_event *moment)
 {
     struct gm_simulate_worker *hand = worker_at(sim, moment->hand);
     hand->job = moment->job;
@@ -395,7 +396,7 @@ static enum gm_status event_make(struct gm_market_sim *sim, const struct gm_simu
         GM_TRY(
             gm_message_decode((struct gm_bytes){moment->bytes, moment->size_bytes}, message, err));
         if (message->type == GM_MESSAGE_LEASE)
-            lease_note(sim, moment);
+            lease_wait_record(sim, moment);
         event->kind = replies[moment->channel];
         event->message = message;
         return GM_OK;
@@ -421,8 +422,8 @@ static enum gm_status event_make(struct gm_market_sim *sim, const struct gm_simu
         return GM_OK;
     default:
         return moment->kind >= GM_SIMULATE_EVENT_OPENED
-                   ? gm_simulate_segment_outcome(sim, moment, event)
-                   : gm_simulate_task_outcome(sim, moment, event);
+                   ? gm_simulate_segment_event_handle(sim, moment, event)
+                   : gm_simulate_task_event_handle(sim, moment, event);
     }
 }
 

@@ -126,7 +126,8 @@ static const json_t *swept_value(const json_t *job, const char *field)
     return json_object_get(json_object_get(job, "values"), field);
 }
 
-void gm_sweep_validation_note(struct gm_call *call, json_t *job, const struct gm_composed *composed)
+void gm_sweep_validation_record(struct gm_call *call, json_t *job,
+                                const struct gm_composed *composed)
 {
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
     (void)json_object_set_new(job, "validation", validation_fingerprint(composed, false));
@@ -139,7 +140,7 @@ void gm_sweep_validation_note(struct gm_call *call, json_t *job, const struct gm
         gm_call_log(call, GM_LOG_WARN,
                     "%s: train.seed also draws the validation samples, so different seeds are not "
                     "ranked against each other; %s",
-                    gm_sweep_job_text(job, "name"),
+                    gm_sweep_job_field_text(job, "name"),
                     seed_draws_samples(composed)
                         ? "give data.validation a file, or \"shuffle\": false"
                         : "raise train.eval_batches until all of them are evaluated");
@@ -225,19 +226,20 @@ struct entry {
 
 static bool is_measured_by_reward(json_t *job)
 {
-    return strcmp(gm_sweep_job_text(json_object_get(job, "curves"), "measure"), "reward") == 0;
+    return strcmp(gm_sweep_job_field_text(json_object_get(job, "curves"), "measure"), "reward") ==
+           0;
 }
 
 static bool is_done(json_t *job)
 {
-    return strcmp(gm_sweep_job_text(job, "state"), "done") == 0;
+    return strcmp(gm_sweep_job_field_text(job, "state"), "done") == 0;
 }
 
 /* Returns the last accuracy on the validation pairs in the job's log, or NULL. */
 static json_t *accuracy_read(const char *folder, json_t *job)
 {
     struct gm_json_lines lines = {.file = NULL};
-    json_t *path = json_sprintf("%s/log.jsonl", gm_sweep_job_text(job, "name"));
+    json_t *path = json_sprintf("%s/log.jsonl", gm_sweep_job_field_text(job, "name"));
     char *whole = path != NULL ? gm_path_join(folder, json_string_value(path)) : NULL;
     json_t *line, *last = NULL;
     bool readable = whole != NULL && gm_json_lines_open(&lines, whole, NULL, NULL) == GM_OK;
@@ -262,7 +264,7 @@ static bool betas_equal(const json_t *job, const json_t *other)
 
 /* DPO's loss scales with beta, but its accuracy does not. So if the jobs differ in beta, this adds
    each one's logged accuracy as a field. Returns true, to rank by it, if all have one. */
-static bool accuracies_add(const char *folder, json_t *jobs)
+static bool dpo_accuracies_add(const char *folder, json_t *jobs)
 {
     json_t *job, *first = NULL;
     size_t i;
@@ -379,8 +381,8 @@ static void row_write(FILE *out, json_t *job, int name_width, size_t set_count, 
 {
     const bool rewarded = is_measured_by_reward(job);
     table_number_write(out, 4, 0, job_number_field(job, "rank"));
-    (void)fprintf(out, "  %-*s  %-9s", name_width, gm_sweep_job_text(job, "name"),
-                  gm_sweep_job_text(job, "state"));
+    (void)fprintf(out, "  %-*s  %-9s", name_width, gm_sweep_job_field_text(job, "name"),
+                  gm_sweep_job_field_text(job, "state"));
     table_number_write(out, 6, 0, job_number_field(job, "step"));
     table_number_write(out, 10, 4,
                        job_number_field(job, rewarded ? "reward_validation" : "loss_validation"));
@@ -395,8 +397,8 @@ static void row_write(FILE *out, json_t *job, int name_width, size_t set_count, 
         table_number_write(out, 8, 4, rewarded ? NAN : job_number_field(job, "loss_last"));
     if (json_object_get(job, "cost") != NULL)
         (void)fprintf(out, "  %s",
-                      GM_MONEY_ROUNDED((double)gm_sweep_job_nano(job, "cost"),
-                                       gm_sweep_job_text(job, "currency")));
+                      GM_MONEY_ROUNDED((double)gm_sweep_job_field_nano(job, "cost"),
+                                       gm_sweep_job_field_text(job, "currency")));
     (void)fputc('\n', out);
 }
 
@@ -417,15 +419,15 @@ static const char *ranking_note(size_t set_count, bool by_accuracy)
 static void remarks_write(FILE *out, json_t *jobs, const char *field)
 {
     for (size_t i = 0; i < json_array_size(jobs); i++) {
-        const char *text = gm_sweep_job_text(json_array_get(jobs, i), field);
+        const char *text = gm_sweep_job_field_text(json_array_get(jobs, i), field);
         size_t first = SIZE_MAX, count = 0;
         for (size_t j = json_array_size(jobs); j-- > 0;) {
-            if (strcmp(text, gm_sweep_job_text(json_array_get(jobs, j), field)) == 0)
+            if (strcmp(text, gm_sweep_job_field_text(json_array_get(jobs, j), field)) == 0)
                 first = j, count++;
         }
         if (text[0] == '\0' || first != i)
             continue;
-        (void)fputs(gm_sweep_job_text(json_array_get(jobs, i), "name"), out);
+        (void)fputs(gm_sweep_job_field_text(json_array_get(jobs, i), "name"), out);
         if (count > 1)
             (void)fprintf(out, " and %zu other%s", count - 1, gm_text_s(count - 1));
         (void)fputc(':', out);
@@ -447,7 +449,7 @@ static json_t *table_make(json_t *jobs, size_t set_count, bool by_accuracy, cons
         return NULL;
     for (size_t i = 0; i < json_array_size(jobs); i++) {
         json_t *job = json_array_get(jobs, i);
-        name_width = gm_u64_max(name_width, strlen(gm_sweep_job_text(job, "name")));
+        name_width = gm_u64_max(name_width, strlen(gm_sweep_job_field_text(job, "name")));
         priced = priced || json_object_get(job, "cost") != NULL;
     }
     (void)fprintf(out, "  rank  %-*s  state       steps  validation      best%s%s%s%s\n",
@@ -498,7 +500,7 @@ enum gm_status gm_sweep_compare(const char *folder, json_t *jobs, json_t **out,
                                 struct gm_error *err)
 {
     size_t set_count;
-    const bool by_accuracy = accuracies_add(folder, jobs);
+    const bool by_accuracy = dpo_accuracies_add(folder, jobs);
     json_t *ranked = ranked_jobs_make(jobs, by_accuracy, &set_count);
     char *page = gm_path_join(folder, "sweep.html");
     const enum gm_status status =

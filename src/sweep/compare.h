@@ -8,8 +8,8 @@
 
 /* Stores fingerprints of the job's validation setup in its record, since only jobs with equal ones
    are ranked together. It warns if the swept values make this job comparable with no other. */
-void gm_sweep_validation_note(struct gm_call *call, json_t *job,
-                              const struct gm_composed *composed);
+void gm_sweep_validation_record(struct gm_call *call, json_t *job,
+                                const struct gm_composed *composed);
 
 /* These build a job's "curves" field, from the broker's loss points (gm_job_points_get) or from
    GRPO's rewards. */

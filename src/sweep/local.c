@@ -46,9 +46,9 @@ static uint64_t now_ms(void)
     return gm_clock_monotonic_ns() / 1000000;
 }
 
-static bool has_state(const struct sweep *sweep, const char *state)
+static bool job_has_state(const struct sweep *sweep, const char *state)
 {
-    return strcmp(gm_sweep_job_text(sweep->job, "state"), state) == 0;
+    return strcmp(gm_sweep_job_field_text(sweep->job, "state"), state) == 0;
 }
 
 static enum gm_status jobs_visit(struct sweep *sweep,
@@ -57,7 +57,7 @@ static enum gm_status jobs_visit(struct sweep *sweep,
 {
     json_array_foreach(sweep->records, sweep->index, sweep->job)
     {
-        const char *name = gm_sweep_job_text(sweep->job, "name");
+        const char *name = gm_sweep_job_field_text(sweep->job, "name");
         if (snprintf(sweep->job_folder, GM_PATH_MAX, "%s/%s", sweep->folder, name) >= GM_PATH_MAX)
             return gm_error_set(err, GM_USAGE, "--out: the path is too long");
         enum gm_status status =
@@ -127,7 +127,7 @@ static enum gm_status job_validate(struct sweep *sweep, struct gm_error *err)
             "--out another folder");
     if (json_object_get(sweep->job, "steps") != NULL)
         return GM_OK;
-    return gm_outline_use(sweep->call, &sweep->source.job, step_count_record, sweep, err);
+    return gm_job_outline_visit(sweep->call, &sweep->source.job, step_count_record, sweep, err);
 }
 
 static enum gm_status job_folder_make(struct sweep *sweep, struct gm_error *err)
@@ -145,10 +145,11 @@ static void progress_report(const struct sweep *sweep, size_t ended, uint64_t st
         step += i < ended ? (uint64_t)json_integer_value(steps) : 0;
         step_count += (uint64_t)json_integer_value(steps);
     }
-    gm_call_event(sweep->call, gm_sweep_progress_json(sweep->records, ended, step, step_count, ""));
+    gm_call_event_emit(sweep->call,
+                       gm_sweep_progress_json(sweep->records, ended, step, step_count, ""));
 }
 
-static void step_note(void *ctx, uint32_t step)
+static void step_progress_record(void *ctx, uint32_t step)
 {
     struct sweep *sweep = ctx;
     if (sweep->begin_ms != 0)
@@ -161,7 +162,7 @@ static void step_note(void *ctx, uint32_t step)
 static void validation_record(void *ctx, const struct gm_composed *composed)
 {
     const struct sweep *sweep = ctx;
-    gm_sweep_validation_note(sweep->call, sweep->job, composed);
+    gm_sweep_validation_record(sweep->call, sweep->job, composed);
 }
 
 static enum gm_status state_set(struct sweep *sweep, const char *state, const struct gm_error *why,
@@ -171,7 +172,7 @@ static enum gm_status state_set(struct sweep *sweep, const char *state, const st
     return gm_sweep_record_write(sweep->folder, sweep->records, err);
 }
 
-static enum gm_status curves_note(struct sweep *sweep, struct gm_error *err)
+static enum gm_status curves_record(struct sweep *sweep, struct gm_error *err)
 {
     struct gm_reward_history rewards = {.count = 0};
     struct gm_buf points;
@@ -197,9 +198,9 @@ static enum gm_status job_train(struct sweep *sweep, struct gm_error *err)
                                        .out = sweep->job_folder,
                                        .deadline = &sweep->deadline,
                                        .composed = validation_record,
-                                       .stepped = step_note,
+                                       .stepped = step_progress_record,
                                        .ctx = sweep};
-    const bool was_done = has_state(sweep, "done") && gm_finished_run_exists(sweep->job_folder);
+    const bool was_done = job_has_state(sweep, "done") && gm_finished_run_exists(sweep->job_folder);
     if (!was_done)
         GM_TRY(state_set(sweep, "running", NULL, err));
     sweep->begin_ms = now_ms();
@@ -215,7 +216,7 @@ static enum gm_status job_train(struct sweep *sweep, struct gm_error *err)
         gm_sweep_fields_copy(sweep->job, gradmill_context_result(call.context)->object,
                              "step replicas params loss_last loss_validation best_loss_validation "
                              "reward_validation best_reward_validation best_step");
-    GM_TRY(curves_note(sweep, err));
+    GM_TRY(curves_record(sweep, err));
     return why.status == GM_OK
                ? state_set(sweep, "done", NULL, err)
                : state_set(sweep, why.status == GM_DIVERGED ? "diverged" : "failed", &why, err);
@@ -226,8 +227,8 @@ static enum gm_status job_train(struct sweep *sweep, struct gm_error *err)
    limit only one job is checked for each set of inputs. */
 static bool job_can_be_skipped(struct sweep *sweep)
 {
-    if (!has_state(sweep, "done") || !gm_finished_run_exists(sweep->job_folder))
-        return has_state(sweep, "diverged");
+    if (!job_has_state(sweep, "done") || !gm_finished_run_exists(sweep->job_folder))
+        return job_has_state(sweep, "diverged");
     const bool is_checked = json_object_get(sweep->checked, sweep->inputs) != NULL;
     (void)json_object_set_new(sweep->checked, sweep->inputs, json_true());
     return is_checked && sweep->deadline.state.limit.given;
@@ -272,7 +273,7 @@ static enum gm_status dry_run_report(struct sweep *sweep, struct gm_error *err)
         const gradmill_record job = {.object = sweep->job};
         gm_text_append(
             text, sizeof text, "%s: %.0f steps, %.0f tokens, %s at the peak\n",
-            gm_sweep_job_text(sweep->job, "name"), gradmill_record_number(&job, "steps"),
+            gm_sweep_job_field_text(sweep->job, "name"), gradmill_record_number(&job, "steps"),
             gradmill_record_number(&job, "tokens"),
             gm_text_from_size(size, (uint64_t)gradmill_record_number(&job, "peak_bytes")));
     }
@@ -297,7 +298,7 @@ static enum gm_status locked_folder_run(struct sweep *sweep, struct gm_error *er
 {
     struct gm_dir_lock lock;
     json_t *result = NULL;
-    GM_TRY(gm_train_over_ssh_refuse(sweep->folder, err));
+    GM_TRY(gm_train_no_ssh_run_check(sweep->folder, err));
     GM_TRY(gm_dir_make(sweep->folder, 0777, err));
     GM_TRY(gm_dir_lock_take(&lock, sweep->folder, err));
     const enum gm_status status = jobs_run(sweep, &result, err);
@@ -311,7 +312,7 @@ static enum gm_status locked_folder_run(struct sweep *sweep, struct gm_error *er
     return status;
 }
 
-static enum gm_status sweep_do(struct sweep *sweep, struct gm_error *err)
+static enum gm_status sweep_command_run(struct sweep *sweep, struct gm_error *err)
 {
     const struct gm_args *args = &sweep->call->args;
     GM_TRY(gm_sweep_grid_read(args, &sweep->records, err));
@@ -341,7 +342,7 @@ enum gm_status gm_sweep_run_locally(struct gm_call *call, const char *job_path,
     sweep->folder = gm_args_has(&call->args, "--out") ? gm_args_value(&call->args, "--out") : "";
     sweep->shared = gm_args_job(&call->args, job_path);
     sweep->shared.has_rewards = true;
-    const enum gm_status status = sweep_do(sweep, err);
+    const enum gm_status status = sweep_command_run(sweep, err);
     json_decref(sweep->records);
     json_decref(sweep->checked);
     gm_mem_free(sweep);

@@ -14,15 +14,16 @@ enum { RECORD_VERSION = 1 };
 
 static const char record_name[] = "sweep.json";
 
-const char *gm_sweep_job_text(json_t *job, const char *name)
+const char *gm_sweep_job_field_text(json_t *job, const char *name)
 {
     return gradmill_record_text(&(gradmill_record){.object = job}, name);
 }
 
-uint64_t gm_sweep_job_nano(json_t *job, const char *name)
+uint64_t gm_sweep_job_field_nano(json_t *job, const char *name)
 {
     uint64_t nano;
-    return gm_text_credits(name, gm_sweep_job_text(job, name), &nano, NULL) == GM_OK ? nano : 0;
+    return gm_text_credits(name, gm_sweep_job_field_text(job, name), &nano, NULL) == GM_OK ? nano
+                                                                                           : 0;
 }
 
 void gm_sweep_fields_copy(json_t *to, json_t *from, const char *names)
@@ -43,10 +44,10 @@ enum gm_status gm_sweep_job_state_set(struct gm_call *call, json_t *job, const c
                                          gm_status_name(why != NULL ? why->status : GM_OK), "error",
                                          why != NULL ? gm_text_json(why->text) : json_null())) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    gm_call_event(call,
-                  json_pack("{s:s, s:s, s:O*, s:s, s:O}", "event", "sweep_job", "name",
-                            gm_sweep_job_text(job, "name"), "job", json_object_get(job, "job"),
-                            "state", state, "error", json_object_get(job, "error")));
+    gm_call_event_emit(call, json_pack("{s:s, s:s, s:O*, s:s, s:O}", "event", "sweep_job", "name",
+                                       gm_sweep_job_field_text(job, "name"), "job",
+                                       json_object_get(job, "job"), "state", state, "error",
+                                       json_object_get(job, "error")));
     return GM_OK;
 }
 
@@ -69,7 +70,7 @@ json_t *gm_sweep_progress_json(json_t *jobs, size_t ended, uint64_t step, uint64
 
 static enum gm_status status_of(json_t *job)
 {
-    const char *name = gm_sweep_job_text(job, "status");
+    const char *name = gm_sweep_job_field_text(job, "status");
     for (enum gm_status status = GM_OK; status <= GM_PREEMPTED; status++) {
         if (strcmp(name, gm_status_name(status)) == 0)
             return status;
@@ -92,8 +93,8 @@ enum gm_status gm_sweep_outcome(json_t *jobs, struct gm_error *err)
     return worst == NULL
                ? GM_OK
                : gm_error_set(err, status_of(worst), "%zu of %zu jobs did not end well; %s: %s",
-                              count, json_array_size(jobs), gm_sweep_job_text(worst, "name"),
-                              gm_sweep_job_text(worst, "error"));
+                              count, json_array_size(jobs), gm_sweep_job_field_text(worst, "name"),
+                              gm_sweep_job_field_text(worst, "error"));
 }
 
 /* ---- reading and writing sweep.json ---- */
@@ -106,7 +107,7 @@ static bool is_local(json_t *job)
 static bool has_folder(const char *folder, json_t *job)
 {
     char path[GM_PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/%s/%s", folder, gm_sweep_job_text(job, "name"),
+    (void)snprintf(path, sizeof path, "%s/%s/%s", folder, gm_sweep_job_field_text(job, "name"),
                    is_local(job) ? "." : GM_SUBMISSION_FILE);
     return gm_path_exists(path);
 }
@@ -134,7 +135,7 @@ static enum gm_status recorded_jobs_restore(const char *folder, json_t *recorded
             return gm_error_set(err, GM_EXISTS,
                                 "%s belongs to another sweep, which has the job %.64s: repeat "
                                 "its values, or give --out another folder",
-                                folder, gm_sweep_job_text(old, "name"));
+                                folder, gm_sweep_job_field_text(old, "name"));
         (void)json_array_set(jobs, at, old);
     }
     return GM_OK;

@@ -10,9 +10,9 @@
 #include "call/context.h"
 
 /* Returns the string field `name` of a job's record, or "" if it has none. */
-const char *gm_sweep_job_text(json_t *job, const char *name);
+const char *gm_sweep_job_field_text(json_t *job, const char *name);
 /* Returns the amount in the field `name` of a job's record in nano-credits, or 0 if it has none. */
-uint64_t gm_sweep_job_nano(json_t *job, const char *name);
+uint64_t gm_sweep_job_field_nano(json_t *job, const char *name);
 
 /* Copies the fields listed in the space-separated `names`, and removes from `to` those that `from`
    lacks. */

@@ -63,10 +63,10 @@ static uint64_t now_ms(void)
 
 static const char *name_of(const struct job *job)
 {
-    return gm_sweep_job_text(job->record, "name");
+    return gm_sweep_job_field_text(job->record, "name");
 }
 
-static size_t phase_count(const struct sweep *sweep, unsigned phase)
+static size_t jobs_in_phase_count(const struct sweep *sweep, unsigned phase)
 {
     size_t count = 0;
     for (size_t i = 0; i < sweep->count; i++)
@@ -114,10 +114,11 @@ static void progress_report(const struct sweep *sweep)
         if (job->phase == JOB_RUNNING && (waiting == NULL || job->waiting[0] == '\0'))
             waiting = job->waiting;
     }
-    const size_t ended = phase_count(sweep, JOB_ENDED) + phase_count(sweep, JOB_DROPPED);
-    gm_call_event(sweep->buyer->call,
-                  gm_sweep_progress_json(sweep->records, ended, step, step_count,
-                                         waiting != NULL ? waiting : ""));
+    const size_t ended =
+        jobs_in_phase_count(sweep, JOB_ENDED) + jobs_in_phase_count(sweep, JOB_DROPPED);
+    gm_call_event_emit(sweep->buyer->call,
+                       gm_sweep_progress_json(sweep->records, ended, step, step_count,
+                                              waiting != NULL ? waiting : ""));
 }
 
 /* Reports the job's new state and saves it in sweep.json. `why` is NULL unless the job has
@@ -167,8 +168,8 @@ static enum gm_status job_compose(struct job *job, bool outline, gm_market_job_f
     return status;
 }
 
-static enum gm_status outline_quote(void *ctx, const struct gm_composed *composed,
-                                    struct gm_error *err)
+static enum gm_status composed_job_quote(void *ctx, const struct gm_composed *composed,
+                                         struct gm_error *err)
 {
     struct job *job = ctx;
     struct sweep *sweep = job->sweep;
@@ -183,9 +184,9 @@ static enum gm_status jobs_quote(struct sweep *sweep, uint64_t *left_nano, struc
 {
     *left_nano = sweep->limits.budget.nano;
     for (struct job *job = sweep->jobs; job < sweep->jobs + sweep->count; job++) {
-        *left_nano -= gm_u64_min(*left_nano, gm_sweep_job_nano(job->record, "budget"));
+        *left_nano -= gm_u64_min(*left_nano, gm_sweep_job_field_nano(job->record, "budget"));
         const enum gm_status status = json_object_get(job->record, "budget") == NULL
-                                          ? job_compose(job, true, outline_quote, err)
+                                          ? job_compose(job, true, composed_job_quote, err)
                                           : GM_OK;
         if (status != GM_OK)
             return gm_error_at(err, status, "%s", name_of(job));
@@ -196,8 +197,8 @@ static enum gm_status jobs_quote(struct sweep *sweep, uint64_t *left_nano, struc
 /* Runs a job whose data the buyer supplies step by step. If it ended badly, it is collected like
    any other job. If it could still run, the error stops the sweep, so that the job is not left
    waiting with its budget. */
-static enum gm_status job_feed(struct job *job, const struct gm_composed *composed,
-                               struct gm_market_budget budget, struct gm_error *err)
+static enum gm_status fed_job_run(struct job *job, const struct gm_composed *composed,
+                                  struct gm_market_budget budget, struct gm_error *err)
 {
     struct gm_buyer *buyer = job->sweep->buyer;
     struct gm_market_sent sent = {.needs_credits = false};
@@ -205,7 +206,7 @@ static enum gm_status job_feed(struct job *job, const struct gm_composed *compos
     repeated_messages_hide(job->sweep, false);
     const enum gm_status status =
         gm_buyer_fed_job_run(buyer, composed, job->folder, budget, &sent, err);
-    if (status == GM_OK || !gm_submission_is_of(job->folder, &composed->recipe_name, NULL) ||
+    if (status == GM_OK || !gm_submission_matches_job(job->folder, &composed->recipe_name, NULL) ||
         !gm_job_of_folder(job->folder, job->id) ||
         gm_job_view_get(&buyer->market, job->id, &view, NULL) != GM_OK)
         return status;
@@ -235,21 +236,21 @@ static enum gm_status composed_job_submit(void *ctx, const struct gm_composed *c
     struct gm_submission submission = {.buyer = buyer, .composed = composed, .folder = job->folder};
     const bool has_ended = json_object_get(job->record, "fingerprint") != NULL ||
                            (!composed->recipe.fed && has_weights(job));
-    if (has_ended && !gm_submission_is_of(job->folder, &composed->recipe_name, NULL))
+    if (has_ended && !gm_submission_matches_job(job->folder, &composed->recipe_name, NULL))
         return gm_error_set(err, GM_EXISTS,
                             "%s belongs to another run, or to other settings or data, so --out "
                             "needs another folder",
                             job->folder);
-    budget.nano = gm_sweep_job_nano(job->record, "budget");
+    budget.nano = gm_sweep_job_field_nano(job->record, "budget");
     budget.priority = priority_of(job);
     job->step_count = composed->recipe.step_count;
-    gm_sweep_validation_note(buyer->call, job->record, composed);
+    gm_sweep_validation_record(buyer->call, job->record, composed);
     /* Do not resubmit, since a broker that has removed the job would train it again. */
     if (has_ended)
         return GM_OK;
     buyer->transfer.what = "sending";
     if (composed->recipe.fed)
-        return job_feed(job, composed, budget, err);
+        return fed_job_run(job, composed, budget, err);
     GM_TRY(
         gm_submission_open(&submission, NULL, gm_pretrained_has(job->folder, "config.json"), err));
     const enum gm_status status = gm_submission_send(&submission, budget, &sent, err);
@@ -268,7 +269,7 @@ static enum gm_status job_submit(struct job *job, struct gm_error *err)
     struct gm_market *market = &sweep->buyer->market;
     enum gm_status status;
     uint32_t retries = 0;
-    market->queues = phase_count(sweep, JOB_RUNNING) == 0;
+    market->queues = jobs_in_phase_count(sweep, JOB_RUNNING) == 0;
     gm_call_log(sweep->buyer->call, GM_LOG_INFO, "prepares %s (%td of %zu)", name_of(job),
                 job - sweep->jobs + 1, sweep->count);
     do
@@ -383,7 +384,7 @@ static enum gm_status job_collect(struct job *job, const struct gm_job_view *vie
                                                   : state_set(job, "doubtful", &why, err);
 }
 
-static void waiting_note(struct job *job, const struct gm_job_view *view)
+static void wait_reason_record(struct job *job, const struct gm_job_view *view)
 {
     const bool stuck = gm_job_view_unfunded(view) || gm_job_view_has(view, GM_REASON_NEEDS_OWNER) ||
                        gm_job_view_has(view, GM_REASON_BLOBS_MISSING);
@@ -411,7 +412,7 @@ static enum gm_status job_poll(struct job *job, struct gm_error *err)
     if (view.fed != GM_FED_NOTHING && view.state == GM_JOB_RUNNING)
         return gm_error_set(err, GM_REFUSED,
                             "the job has gone back, and the same command feeds it again");
-    waiting_note(job, &view);
+    wait_reason_record(job, &view);
     return GM_OK;
 }
 
@@ -435,15 +436,15 @@ static enum gm_status jobs_run(struct sweep *sweep, struct gm_error *err)
             GM_TRY(job_submit(next, err));
             next += next->phase != JOB_PENDING;
         } else if (!gm_transfer_wait(&sweep->buyer->market.transfer,
-                                     POLL_MS + POLL_MS_PER_JOB *
-                                                   (uint32_t)phase_count(sweep, JOB_RUNNING))) {
+                                     POLL_MS + POLL_MS_PER_JOB * (uint32_t)jobs_in_phase_count(
+                                                                     sweep, JOB_RUNNING))) {
             return gm_error_set(err, GM_CANCELLED, "stopped");
         }
         GM_TRY(jobs_poll(sweep, JOB_RUNNING, err));
-        if (next == end && phase_count(sweep, JOB_RUNNING) == 0)
+        if (next == end && jobs_in_phase_count(sweep, JOB_RUNNING) == 0)
             GM_TRY(jobs_poll(sweep, JOB_ENDED, err));
         progress_report(sweep);
-        if (next == end && phase_count(sweep, JOB_RUNNING) == 0)
+        if (next == end && jobs_in_phase_count(sweep, JOB_RUNNING) == 0)
             return GM_OK;
     }
 }
@@ -483,7 +484,7 @@ static enum gm_status locked_folder_run(struct sweep *sweep, struct gm_error *er
     gm_buyer_endure(buyer);
     GM_TRY(jobs_quote(sweep, &left_nano, err));
     if (sweep->total.count > 0)
-        gm_call_event(buyer->call, quote_make(sweep, left_nano));
+        gm_call_event_emit(buyer->call, quote_make(sweep, left_nano));
     GM_TRY(gm_sweep_budget_divide(&sweep->total, left_nano, buyer->market.currency, err));
     GM_TRY(gm_sweep_record_write(sweep->folder, sweep->records, err));
     GM_TRY(jobs_run(sweep, err));
@@ -492,7 +493,7 @@ static enum gm_status locked_folder_run(struct sweep *sweep, struct gm_error *er
     return gm_sweep_outcome(sweep->records, err);
 }
 
-static enum gm_status sweep_do(struct sweep *sweep, struct gm_error *err)
+static enum gm_status sweep_command_run(struct sweep *sweep, struct gm_error *err)
 {
     const struct gm_args *args = &sweep->buyer->call->args;
     struct gm_dir_lock lock;
@@ -534,7 +535,7 @@ enum gm_status gm_sweep_run(struct gm_buyer *buyer, struct gm_error *err)
     sweep->tell_ctx = buyer->market.tell_ctx;
     sweep->told = json_object();
     (void)pthread_mutex_init(&sweep->told_mutex, NULL);
-    const enum gm_status status = sweep_do(sweep, err);
+    const enum gm_status status = sweep_command_run(sweep, err);
     (void)pthread_mutex_destroy(&sweep->told_mutex);
     gm_sweep_total_fini(&sweep->total);
     json_decref(sweep->told);

@@ -37,8 +37,8 @@ static struct gm_hash base_model_hash(const struct gm_composed *composed)
     return name;
 }
 
-static void disk_add(struct gm_sweep_total *total, const struct gm_composed *composed,
-                     const struct gm_market_quote *quoted, const struct gm_hash *model)
+static void disk_usage_add(struct gm_sweep_total *total, const struct gm_composed *composed,
+                           const struct gm_market_quote *quoted, const struct gm_hash *model)
 {
     const uint64_t weights_bytes = gm_model_size_bytes(composed->model);
     const uint64_t state_bytes = gm_composed_state_bytes(composed);
@@ -67,7 +67,7 @@ enum gm_status gm_sweep_total_add(struct gm_sweep_total *total, struct gm_market
         quoted.quote.budget_nano, base_model_hash(composed)};
     if (part.quote == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    disk_add(total, composed, &quoted, &part.model);
+    disk_usage_add(total, composed, &quoted, &part.model);
     total->parts[total->count++] = part;
     total->terms = quoted.terms;
     total->balance_nano = quoted.balance_nano;

@@ -86,8 +86,9 @@ static void pending_bytes_flush(struct gm_answer_text *text, bool all)
 static bool token_is_marker(const struct gm_answer_text *text, uint32_t token, const char *name)
 {
     const struct gm_model_files *voice = &text->speech->voice;
-    return (text->parses ? gm_tokenizer_added : gm_tokenizer_special)(voice->tokenizer, token) &&
-           gm_bytes_equal(gm_tokenizer_text(voice->tokenizer, token),
+    return (text->parses ? gm_tokenizer_is_added : gm_tokenizer_is_special)(voice->tokenizer,
+                                                                            token) &&
+           gm_bytes_equal(gm_tokenizer_token_text(voice->tokenizer, token),
                           (struct gm_bytes){(const uint8_t *)name, strlen(name)});
 }
 
@@ -143,7 +144,7 @@ void gm_answer_text_init(struct gm_answer_text *text, const struct gm_token_io *
     text->compared = kind == GM_ANSWER_PARSED_CHAT;
     text->kind = text->compared ? GM_ANSWER_CHAT : kind;
     text->parses = text->compared || speech->voice.parses;
-    text->strip = gm_tokenizer_strip(speech->voice.tokenizer);
+    text->strip = gm_tokenizer_strip_mode(speech->voice.tokenizer);
     text->trims = text->kind == GM_ANSWER_CHAT && text->parses;
     for (size_t i = prompt_count - gm_u64_min(prompt_count, OPENING_TOKENS); i < prompt_count; i++)
         part_begin(text, open_markers_after(text, prompt[i]));
@@ -157,7 +158,7 @@ void gm_answer_text_fini(struct gm_answer_text *text)
     json_decref(text->calls);
 }
 
-void gm_answer_text_add(struct gm_answer_text *text, uint32_t token)
+void gm_answer_text_token_add(struct gm_answer_text *text, uint32_t token)
 {
     const struct gm_tokenizer *tokenizer = text->speech->voice.tokenizer;
     const struct gm_answer_marks *marks = open_markers_after(text, token);
@@ -171,10 +172,10 @@ void gm_answer_text_add(struct gm_answer_text *text, uint32_t token)
         pending_bytes_flush(text, false);
         return;
     }
-    const struct gm_bytes bytes = gm_tokenizer_text(tokenizer, token);
+    const struct gm_bytes bytes = gm_tokenizer_token_text(tokenizer, token);
     const bool quotes = marks != NULL && marks->part == GM_PART_CALL && !marks->stays;
     const bool fallback = gm_tokenizer_is_fallback(tokenizer, token);
-    if (bytes.size_bytes == 0 || (gm_tokenizer_special(tokenizer, token) && !quotes))
+    if (bytes.size_bytes == 0 || (gm_tokenizer_is_special(tokenizer, token) && !quotes))
         return;
     if (fallback != text->held_fallback)
         pending_bytes_flush(text, true);
@@ -206,7 +207,7 @@ struct gm_bytes gm_answer_text_part(const struct gm_answer_text *text, enum gm_a
     return (struct gm_bytes){data + from, end - from};
 }
 
-json_t *gm_answer_text_end(struct gm_answer_text *text)
+json_t *gm_answer_text_to_message(struct gm_answer_text *text)
 {
     part_end(text);
     for (int i = 0; i < GM_PART_COUNT; i++) {

@@ -43,10 +43,10 @@ void gm_answer_text_init(struct gm_answer_text *text, const struct gm_token_io *
                          enum gm_answer_kind kind, const uint32_t *prompt, size_t prompt_count);
 void gm_answer_text_fini(struct gm_answer_text *text); /* A zeroed struct is allowed. */
 
-void gm_answer_text_add(struct gm_answer_text *text, uint32_t token);
+void gm_answer_text_token_add(struct gm_answer_text *text, uint32_t token);
 /* Call this after the last token. Returns a new message with "role" and "content", plus
    "reasoning_content" and "tool_calls" if there are any, or NULL without memory. */
-json_t *gm_answer_text_end(struct gm_answer_text *text) GM_MUST_USE;
+json_t *gm_answer_text_to_message(struct gm_answer_text *text) GM_MUST_USE;
 /* Returns the content or the reasoning so far, as valid UTF-8. Later tokens only append to it. */
 struct gm_bytes gm_answer_text_part(const struct gm_answer_text *text, enum gm_answer_part part);
 

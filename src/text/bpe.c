@@ -90,8 +90,8 @@ static struct gm_candidate heap_pop(struct gm_bpe_room *room)
 }
 
 /* Returns the merge of the symbol `at` with the next one, or NULL if there is none. */
-static const struct gm_merge *merge_at(const struct gm_bpe *bpe, const struct gm_symbol *symbols,
-                                       uint32_t at)
+static const struct gm_merge *pair_merge_find(const struct gm_bpe *bpe,
+                                              const struct gm_symbol *symbols, uint32_t at)
 {
     if (symbols[at].after == END)
         return NULL;
@@ -102,7 +102,7 @@ static const struct gm_merge *merge_at(const struct gm_bpe *bpe, const struct gm
 
 static void candidate_add(const struct gm_bpe *bpe, struct gm_bpe_room *room, uint32_t at)
 {
-    const struct gm_merge *merge = merge_at(bpe, room->symbols, at);
+    const struct gm_merge *merge = pair_merge_find(bpe, room->symbols, at);
     if (merge != NULL)
         heap_push(room, (struct gm_candidate){merge->rank, at, merge->id});
 }
@@ -160,15 +160,15 @@ static uint32_t symbols_read(const struct gm_bpe *bpe, struct gm_symbol *symbols
     return count;
 }
 
-static void merge_do(const struct gm_bpe *bpe, struct gm_bpe_room *room,
-                     struct gm_candidate candidate)
+static void merge_apply(const struct gm_bpe *bpe, struct gm_bpe_room *room,
+                        struct gm_candidate candidate)
 {
     struct gm_symbol *symbols = room->symbols;
     struct gm_symbol *symbol = &symbols[candidate.at];
     /* The symbol was already merged into the previous one. */
     if (symbol->id == GM_VOCAB_ENTRY_NONE)
         return;
-    const struct gm_merge *merge = merge_at(bpe, symbols, candidate.at);
+    const struct gm_merge *merge = pair_merge_find(bpe, symbols, candidate.at);
     if (merge == NULL || merge->id != candidate.id)
         return;
     struct gm_symbol *gone = &symbols[symbol->after];
@@ -205,7 +205,7 @@ enum gm_status gm_bpe_word_encode(const struct gm_bpe *bpe, struct gm_bpe_room *
     for (uint32_t i = 0; i < count; i++)
         candidate_add(bpe, room, i);
     while (room->heap_count > 0)
-        merge_do(bpe, room, heap_pop(room));
+        merge_apply(bpe, room, heap_pop(room));
     for (uint32_t i = 0; count > 0 && i != END; i = room->symbols[i].after)
         id_put(ids, room->symbols[i].id);
     return ids->status;

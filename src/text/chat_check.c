@@ -37,7 +37,7 @@ void gm_chat_check_on_read(void *ctx, const json_t *object, const char *key)
         check->out_of_memory = true;
 }
 
-static bool was_read(const struct gm_chat_check *check, const json_t *object, const char *key)
+static bool was_key_read(const struct gm_chat_check *check, const json_t *object, const char *key)
 {
     char name[KEY_SIZE];
     return json_object_get(check->reads, read_set_key_make(name, object, key)) != NULL ||
@@ -46,16 +46,16 @@ static bool was_read(const struct gm_chat_check *check, const json_t *object, co
 
 /* Returns whether the template read only some of the tool calls; some templates write only the
    first. Searching for the names would miss that if one function is called twice. */
-static bool skips_calls(const struct gm_chat_check *check, const json_t *calls)
+static bool has_skipped_tool_calls(const struct gm_chat_check *check, const json_t *calls)
 {
     size_t read = 0;
     for (size_t i = 0; i < json_array_size(calls); i++)
-        read += was_read(check, json_array_get(calls, i), NULL);
+        read += was_key_read(check, json_array_get(calls, i), NULL);
     return read > 0 && read < json_array_size(calls);
 }
 
-enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *unread,
-                                    struct gm_error *err)
+enum gm_status gm_chat_check_unread_keys_count(const struct gm_chat_check *check, json_t *unread,
+                                               struct gm_error *err)
 {
     static const char *const checked[] = {"role",     "content",   "tool_calls",
                                           "thinking", "reasoning", "reasoning_content"};
@@ -68,8 +68,8 @@ enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *u
            report it here. */
         if (!check->writes_reasoning &&
             gm_json_is_filled(json_object_get(message, "reasoning_content")) &&
-            !was_read(check, message, "reasoning_content") &&
-            !was_read(check, message, "thinking") && !was_read(check, message, "reasoning"))
+            !was_key_read(check, message, "reasoning_content") &&
+            !was_key_read(check, message, "thinking") && !was_key_read(check, message, "reasoning"))
             GM_TRY(gm_json_counter_increment(unread, "messages[].reasoning_content", err));
         json_object_foreach(message, key, value)
         {
@@ -77,7 +77,7 @@ enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *u
             bool read = !gm_json_is_filled(value);
             for (size_t k = 0; k < sizeof checked / sizeof *checked && !read; k++)
                 read = strcmp(key, checked[k]) == 0;
-            if (read || was_read(check, message, key))
+            if (read || was_key_read(check, message, key))
                 continue;
             (void)snprintf(name, sizeof name, "messages[].%.60s", key);
             GM_TRY(gm_json_counter_increment(unread, name, err));
@@ -176,7 +176,7 @@ static bool all_words_are_rendered(struct written written, struct gm_bytes text)
 }
 
 /* Removes everything up to the last "</think>" from an answer, and returns the reasoning in it. */
-static struct gm_bytes reasoning_take(struct gm_bytes *answer)
+static struct gm_bytes reasoning_split_off(struct gm_bytes *answer)
 {
     static const char open[] = "<think>", close[] = "</think>";
     struct gm_bytes reasoning = {answer->data, 0};
@@ -223,9 +223,9 @@ static enum gm_status message_check(const struct gm_chat_check *check, const jso
     const struct gm_bytes field = gm_json_bytes(json_object_get(message, "reasoning_content"));
     struct written aside = *written;
     if (calls != NULL &&
-        !(was_read(check, message, "tool_calls") && names_are_written(*written, calls)))
+        !(was_key_read(check, message, "tool_calls") && names_are_written(*written, calls)))
         return omission_error("its \"tool_calls\"", err);
-    if (skips_calls(check, calls))
+    if (has_skipped_tool_calls(check, calls))
         return omission_error("one of its \"tool_calls\"", err);
     if (!appears_in_rendering(&aside, field)) {
         if (!is_history || !check->writes_reasoning)
@@ -238,7 +238,7 @@ static enum gm_status message_check(const struct gm_chat_check *check, const jso
         const bool answers = gm_json_has_role(message, "assistant");
         losses->answer |= answers && !is_history && !all_words_are_rendered(*written, text);
         aside = *written;
-        if (answers && !appears_in_rendering(&aside, reasoning_take(&text))) {
+        if (answers && !appears_in_rendering(&aside, reasoning_split_off(&text))) {
             if (!is_history)
                 return omission_error("its reasoning between <think> and </think>", err);
             losses->reasoning = true;
@@ -261,7 +261,7 @@ enum gm_status gm_chat_check_text(const struct gm_chat_check *check, struct gm_b
     if (check->out_of_memory)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (tools != NULL &&
-        !(was_read(check, check->variables, "tools") && names_are_written(written, tools)))
+        !(was_key_read(check, check->variables, "tools") && names_are_written(written, tools)))
         return omission_error("the field \"tools\"", err);
     json_array_foreach(check->messages, i, message)
     {

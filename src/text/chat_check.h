@@ -34,7 +34,7 @@ enum gm_status gm_chat_check_text(const struct gm_chat_check *check, struct gm_b
 
 /* Adds a key to the object `unread` for each message field that the template never read and that
    gm_chat_check_text does not cover. */
-enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *unread,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_chat_check_unread_keys_count(const struct gm_chat_check *check, json_t *unread,
+                                               struct gm_error *err) GM_MUST_USE;
 
 #endif

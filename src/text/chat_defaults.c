@@ -93,7 +93,7 @@ static void variable_put(struct gm_buf *out, const char *name, json_t *value)
     text_append(out, " %}\n{%- endif %}\n");
 }
 
-static void system_put(struct gm_buf *out, json_t *text, bool parts)
+static void default_system_put(struct gm_buf *out, json_t *text, bool parts)
 {
     text_append(out,
                 "{%- if not messages or messages[0]['role'] not in ['system', 'developer'] %}\n"
@@ -116,7 +116,7 @@ static void preamble_put(struct gm_buf *out, const json_t *defaults, bool parts)
             variable_put(out, name, value);
     }
     if (json_is_string(system))
-        system_put(out, system, parts);
+        default_system_put(out, system, parts);
     text_append(out, last_line);
 }
 
@@ -126,7 +126,7 @@ bool gm_chat_defaults_exist(const json_t *defaults)
            json_object_size(json_object_get(defaults, "chat_template_kwargs")) > 0;
 }
 
-const char *gm_chat_defaults_skip(const char *source)
+const char *gm_chat_defaults_preamble_skip(const char *source)
 {
     for (const char *line; (line = strstr(source, last_line)) != NULL;)
         source = line + strlen(last_line);
@@ -150,7 +150,7 @@ struct gm_bytes gm_chat_defaults_strip(struct gm_bytes source, const json_t *def
 
 /* Appends a template as one branch of an `if`, without its final line feed. Jinja drops that at the
    end of a file, but not at the end of a branch. */
-static void branch_put(struct gm_buf *out, const char *tag, struct gm_bytes source)
+static void if_branch_put(struct gm_buf *out, const char *tag, struct gm_bytes source)
 {
     const bool fed = source.size_bytes > 0 && source.data[source.size_bytes - 1] == '\n';
     text_append(out, tag);
@@ -172,8 +172,8 @@ enum gm_status gm_chat_defaults_wrap(const struct gm_model_files *model, struct 
     if (tool_use == NULL) {
         gm_buf_append(out, original.data, original.size_bytes);
     } else {
-        branch_put(out, "{% if tools %}\n", gm_json_bytes(tool_use));
-        branch_put(out, "{% else %}\n", original);
+        if_branch_put(out, "{% if tools %}\n", gm_json_bytes(tool_use));
+        if_branch_put(out, "{% else %}\n", original);
         text_append(out, "{% endif %}");
     }
     if (out->status != GM_OK)

@@ -14,7 +14,7 @@ bool gm_chat_defaults_exist(const json_t *defaults);
 
 /* Returns the template after any prepended defaults, even edited ones, or `source` if it has
    none. */
-const char *gm_chat_defaults_skip(const char *source);
+const char *gm_chat_defaults_preamble_skip(const char *source);
 
 /* Returns the template after its prepended defaults if they are exactly `defaults`, and otherwise
    all of `source`. */

@@ -59,7 +59,7 @@ static size_t common_suffix_size(const uint8_t *a, size_t a_size, const uint8_t 
 }
 
 /* Returns the offset just after the next `mark` from `at` on, or 0 if there is none. */
-static size_t mark_next(struct gm_bytes text, size_t at, struct gm_bytes mark)
+static size_t offset_after_next_mark(struct gm_bytes text, size_t at, struct gm_bytes mark)
 {
     const uint8_t *found =
         mark.size_bytes == 0 || at >= text.size_bytes
@@ -89,8 +89,8 @@ static bool prefix_match(struct gm_bytes prefix, struct gm_bytes whole, struct g
     *out = (struct match){.end = prefix.size_bytes, .anchored = true};
     if (common_prefix_size(prefix, whole) == prefix.size_bytes)
         return true;
-    for (; (next = mark_next(prefix, at, mark)) != 0; at = next) {
-        if ((out->mark_end = mark_next(whole, out->mark_end, mark)) == 0)
+    for (; (next = offset_after_next_mark(prefix, at, mark)) != 0; at = next) {
+        if ((out->mark_end = offset_after_next_mark(whole, out->mark_end, mark)) == 0)
             return false;
     }
     const struct gm_bytes tail = bytes_from(prefix, at);
@@ -137,8 +137,8 @@ static enum gm_status prefix_render(struct search *search, size_t count, bool as
 
 /* Finds where message `index` begins in the text. The generation prompt may end by opening a
    reasoning section, which a finished turn need not have. */
-static enum gm_status begin_find(struct search *search, size_t index, size_t *out,
-                                 struct gm_error *err)
+static enum gm_status message_begin_find(struct search *search, size_t index, size_t *out,
+                                         struct gm_error *err)
 {
     struct match match;
     GM_TRY(prefix_render(search, index, true, &search->prompt, err));
@@ -171,7 +171,7 @@ static size_t size_without_generation_prompt(struct gm_bytes text, struct gm_byt
     const size_t same =
         common_suffix_size(text.data, text.size_bytes, prompt.data, prompt.size_bytes);
     size_t at = text.size_bytes - same, last = 0;
-    while ((at = mark_next(text, at, mark)) != 0)
+    while ((at = offset_after_next_mark(text, at, mark)) != 0)
         last = at;
     return last > 0 ? blanks_skip(text, last) : text.size_bytes;
 }
@@ -193,8 +193,8 @@ static bool last_mark_replace(const struct gm_chat_rendering *in, struct gm_buf 
 
 /* Finds where message `index` ends in the text. Anything that follows its end-of-turn marker only
    in the rendered prefix, such as EOS, is not part of the turn. */
-static enum gm_status end_find(struct search *search, size_t index, size_t begin, size_t *out,
-                               struct gm_error *err)
+static enum gm_status message_end_find(struct search *search, size_t index, size_t begin,
+                                       size_t *out, struct gm_error *err)
 {
     const struct gm_bytes mark = search->in->end_mark, prompt = gm_buf_view(&search->prompt);
     struct gm_buf *prefix = &search->prefix;
@@ -213,7 +213,7 @@ static enum gm_status end_find(struct search *search, size_t index, size_t begin
     *out = replaced ? blanks_skip(search->whole, match.end) : match.end;
     if (match.mark_end <= begin)
         return match.rest_bytes == 0 ? GM_OK : ambiguous_turn_error(err);
-    const bool next_mark = match.mark_end == mark_next(search->whole, begin, mark);
+    const bool next_mark = match.mark_end == offset_after_next_mark(search->whole, begin, mark);
     const bool empty = match.mark_end == begin + mark.size_bytes;
     return next_mark && (match.anchored || empty) ? GM_OK : ambiguous_turn_error(err);
 }
@@ -224,8 +224,8 @@ static enum gm_status turn_find(struct search *search, size_t index, size_t befo
 {
     const size_t size = search->whole.size_bytes, whole_size = search->in->text.size_bytes;
     size_t begin = 0, end = 0;
-    GM_TRY(begin_find(search, index, &begin, err));
-    GM_TRY(end_find(search, index, begin, &end, err));
+    GM_TRY(message_begin_find(search, index, &begin, err));
+    GM_TRY(message_end_find(search, index, begin, &end, err));
     if (end < begin || size - begin > search->same_bytes)
         return ambiguous_turn_error(err);
     out->begin = whole_size - (size - begin);
@@ -242,7 +242,7 @@ static void search_reset(struct search *search)
 
 /* Shortens the conversation by dropping the messages from the first assistant message up to, but
    not including, the assistant message `first`. */
-static enum gm_status search_shorten(struct search *search, size_t first, struct gm_error *err)
+static enum gm_status early_messages_drop(struct search *search, size_t first, struct gm_error *err)
 {
     const struct gm_chat_rendering *in = search->in;
     while (!gm_json_has_role(json_array_get(in->messages, search->head), "assistant"))
@@ -274,7 +274,7 @@ static enum gm_status turns_search(struct search *search, bool all, struct turn 
         enum gm_status status = GM_OK;
         turn->learned = in->learned[i] != 0;
         if (shortens && previous >= search->first + WINDOW_MESSAGES)
-            status = search_shorten(search, previous, err);
+            status = early_messages_drop(search, previous, err);
         if (status == GM_OK)
             status = turn_find(search, i, before, turn, err);
         if (status != GM_OK && status != GM_NO_MEMORY && search->first > 0) {
@@ -317,7 +317,8 @@ static enum gm_status turns_find(const struct gm_chat_rendering *in, bool all, s
 
 /* Appends the text up to the end of `turn`, if the turn counts in the loss. *at is how much of the
    text `out` already has. */
-static void turn_add(struct gm_bytes text, struct turn turn, size_t *at, struct gm_text_sample *out)
+static void learned_turn_append(struct gm_bytes text, struct turn turn, size_t *at,
+                                struct gm_text_sample *out)
 {
     const size_t begin = turn.begin > *at ? turn.begin : *at;
     if (!turn.learned || turn.end <= begin)
@@ -352,8 +353,9 @@ static enum gm_status generation_block_classify(const struct turn *turns, size_t
     return GM_OK;
 }
 
-static enum gm_status blocks_add(const struct gm_chat_rendering *in, struct turn *turns, size_t *at,
-                                 struct gm_text_sample *out, struct gm_error *err)
+static enum gm_status generation_blocks_append(const struct gm_chat_rendering *in,
+                                               struct turn *turns, size_t *at,
+                                               struct gm_text_sample *out, struct gm_error *err)
 {
     const size_t blocks = in->generations->size_bytes / (2 * sizeof(size_t));
     size_t count = 0, learned = 0, next = 0, i;
@@ -381,7 +383,7 @@ static enum gm_status blocks_add(const struct gm_chat_rendering *in, struct turn
             block.learned = turns[i].learned;
         else if (mixed)
             GM_TRY(generation_block_classify(turns, count, &next, &block, err));
-        turn_add(in->text, block, at, out);
+        learned_turn_append(in->text, block, at, out);
     }
     return GM_OK;
 }
@@ -394,10 +396,10 @@ enum gm_status gm_chat_mask(const struct gm_chat_rendering *rendering, struct gm
     if (turns == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     const enum gm_status status = rendering->generations != NULL
-                                      ? blocks_add(rendering, turns, &at, out, err)
+                                      ? generation_blocks_append(rendering, turns, &at, out, err)
                                       : turns_find(rendering, false, turns, &count, err);
     for (size_t i = 0; i < count && status == GM_OK; i++)
-        turn_add(rendering->text, turns[i], &at, out);
+        learned_turn_append(rendering->text, turns[i], &at, out);
     gm_text_sample_add(out, bytes_from(rendering->text, at), false);
     gm_mem_free(turns);
     return status;

@@ -74,7 +74,8 @@ static const char question[] = "Probe question", answer[] = "Probe answer",
 
 /* Returns the text after `phrase` in the last rendering. Its `data` is NULL if the phrase is
    absent. */
-static struct gm_bytes text_after(const struct gm_chat_template *template, const char *phrase)
+static struct gm_bytes rendered_text_after(const struct gm_chat_template *template,
+                                           const char *phrase)
 {
     const struct gm_bytes text = gm_buf_view(&template->text);
     const uint8_t *found = text.size_bytes == 0
@@ -111,7 +112,8 @@ static enum gm_status probe_render(struct gm_chat_template *template, int kind, 
     }
     const enum gm_status status = render(template, messages, false, &template->text, NULL);
     json_decref(messages);
-    const struct gm_bytes a = text_after(template, question), b = text_after(template, answer);
+    const struct gm_bytes a = rendered_text_after(template, question),
+                          b = rendered_text_after(template, answer);
     *written = a.data != NULL && b.data != NULL &&
                (a.size_bytes == 0 || (a.data[0] != '\'' && a.data[0] != '"')) &&
                (b.size_bytes == 0 || (b.data[0] != '\'' && b.data[0] != '"'));
@@ -120,12 +122,12 @@ static enum gm_status probe_render(struct gm_chat_template *template, int kind, 
 
 static bool is_added_token(const struct gm_tokenizer *tokenizer, uint32_t id)
 {
-    const struct gm_bytes text = gm_tokenizer_text(tokenizer, id);
+    const struct gm_bytes text = gm_tokenizer_token_text(tokenizer, id);
     char name[64] = "";
     if (text.size_bytes > 0 && text.size_bytes < sizeof name && text.data[0] == '<')
         memcpy(name, text.data, text.size_bytes);
-    return gm_tokenizer_special(tokenizer, id) ||
-           (name[0] != '\0' && gm_tokenizer_find(tokenizer, name) == id);
+    return gm_tokenizer_is_special(tokenizer, id) ||
+           (name[0] != '\0' && gm_tokenizer_added_token_find(tokenizer, name) == id);
 }
 
 /* Finds the end-of-turn marker: the first special token after the probe's answer, and the first
@@ -139,7 +141,7 @@ static enum gm_status end_of_turn_marker_find(struct gm_chat_template *template,
     bool written;
     *token = GM_TOKEN_NONE;
     GM_TRY(probe_render(template, kind, &written, err));
-    const struct gm_bytes closing = text_after(template, answer);
+    const struct gm_bytes closing = rendered_text_after(template, answer);
     if (closing.size_bytes == 0)
         return GM_OK;
     gm_buf_init(&ids, SIZE_MAX);
@@ -172,7 +174,7 @@ static enum gm_status template_probe(struct gm_chat_template *template, struct g
     GM_TRY(probe_render(template, 0, &template->takes_strings, err));
     const int kind = gm_chat_template_needs_parts(template) ? PROBE_PARTS : 0;
     GM_TRY(probe_render(template, kind | PROBE_REASONING, &written, err));
-    template->writes_reasoning = written &&text_after(template, reasoning).data != NULL;
+    template->writes_reasoning = written &&rendered_text_after(template, reasoning).data != NULL;
     GM_TRY(
         end_of_turn_marker_find(template, kind | PROBE_FOLLOWED, &token, &template->end_mark, err));
     return end_of_turn_marker_find(template, kind, &template->turn_end, &template->last_mark, err);
@@ -234,7 +236,7 @@ bool gm_chat_template_mentions(const struct gm_chat_template *template, const ch
     json_object_foreach(template->model->templates, key, source)
     {
         /* Skip any prepended defaults, whose words say nothing about what the template supports. */
-        if (strstr(gm_chat_defaults_skip(json_string_value(source)), name) != NULL)
+        if (strstr(gm_chat_defaults_preamble_skip(json_string_value(source)), name) != NULL)
             return true;
     }
     return false;
@@ -293,7 +295,7 @@ static int call_arguments_stringify(json_t *call)
 }
 
 /* Returns a copy of the messages with their tool calls in this `form`, or NULL without memory. */
-static json_t *calls_adapt(const json_t *messages, int form)
+static json_t *tool_calls_reformat(const json_t *messages, int form)
 {
     json_t *copy = json_deep_copy(messages), *message, *call;
     size_t i, k;
@@ -336,9 +338,9 @@ static bool wants_mask(const struct gm_conversation *conversation)
 
 /* Renders the built-in format into `out`, and returns whether it matches the Jinja template's text.
    Some releases of Llama 3's template always add the generation prompt, which is ignored here. */
-static bool built_in_agrees(const struct gm_chat_template *template,
-                            const struct gm_chat_message *messages, size_t count,
-                            struct gm_text_sample *out)
+static bool built_in_format_matches(const struct gm_chat_template *template,
+                                    const struct gm_chat_message *messages, size_t count,
+                                    struct gm_text_sample *out)
 {
     const struct gm_chat_format *format = template->model->chat;
     /* The Jinja template refused the conversation, as Mistral's does for an empty answer. */
@@ -361,9 +363,10 @@ static bool built_in_agrees(const struct gm_chat_template *template,
 
 /* Uses the built-in format's sample if it has the same text as the Jinja template's. That is fast,
    and identical at federated sites and in all releases. *done says whether `out` has the sample. */
-static enum gm_status built_in_write(const struct gm_chat_template *template,
-                                     const struct gm_conversation *conversation,
-                                     struct gm_text_sample *out, bool *done, struct gm_error *err)
+static enum gm_status built_in_format_write(const struct gm_chat_template *template,
+                                            const struct gm_conversation *conversation,
+                                            struct gm_text_sample *out, bool *done,
+                                            struct gm_error *err)
 {
     const json_t *list = conversation->messages;
     const size_t count = json_array_size(list);
@@ -382,7 +385,7 @@ static enum gm_status built_in_write(const struct gm_chat_template *template,
         messages[i].learned = conversation->learned[i] != 0;
         *done = gm_role_find(json_string_value(json_object_get(each, "role")), &messages[i].role);
     }
-    *done = *done && built_in_agrees(template, messages, count, out);
+    *done = *done && built_in_format_matches(template, messages, count, out);
     gm_mem_free(messages);
     if (out->text.status != GM_OK)
         return gm_error_no_memory(err);
@@ -409,7 +412,7 @@ static enum gm_status conversation_render_checked(struct gm_chat_template *templ
                                 ? gm_error_no_memory(err)
                                 : render_to(template, conversation->messages, false, &output, err);
     if (status == GM_OK || status == GM_INVALID) {
-        const enum gm_status built = built_in_write(template, conversation, out, done, err);
+        const enum gm_status built = built_in_format_write(template, conversation, out, done, err);
         status = built != GM_OK || *done ? built : status;
     }
     if (status == GM_OK) {
@@ -418,21 +421,22 @@ static enum gm_status conversation_render_checked(struct gm_chat_template *templ
         status = *done && status == GM_UNSUPPORTED ? GM_OK : status;
     }
     if (status == GM_OK && conversation->unread != NULL)
-        status = gm_chat_check_unread(&check, conversation->unread, err);
+        status = gm_chat_check_unread_keys_count(&check, conversation->unread, err);
     json_decref(check.reads);
     return status;
 }
 
 /* Retries a failed rendering with other encodings of the tool calls. If none works, it returns
    `status` and leaves `err` unchanged. */
-static enum gm_status calls_retry(struct gm_chat_template *template,
-                                  struct gm_conversation *conversation, enum gm_status status,
-                                  struct gm_text_sample *out, struct gm_error *err)
+static enum gm_status tool_call_forms_retry(struct gm_chat_template *template,
+                                            struct gm_conversation *conversation,
+                                            enum gm_status status, struct gm_text_sample *out,
+                                            struct gm_error *err)
 {
     json_t *given = conversation->messages;
     bool done = false;
     for (int form = 1; form < CALL_FORM_COUNT && status != GM_OK; form++) {
-        json_t *adapted = conversation->messages = calls_adapt(given, form);
+        json_t *adapted = conversation->messages = tool_calls_reformat(given, form);
         const enum gm_status tried =
             adapted == NULL ? GM_NO_MEMORY
                             : conversation_render_checked(template, conversation, out, &done, NULL);
@@ -458,7 +462,7 @@ enum gm_status gm_chat_template_write(struct gm_chat_template *template,
     enum gm_status status = conversation_render_checked(template, conversation, out, &done, err);
     if ((status == GM_INVALID || status == GM_UNSUPPORTED) &&
         any_message_has_field(conversation->messages, "tool_calls"))
-        status = calls_retry(template, conversation, status, out, err);
+        status = tool_call_forms_retry(template, conversation, status, out, err);
     if (status != GM_OK || done)
         return status;
     const struct gm_chat_rendering rendering = {

@@ -111,7 +111,7 @@ static enum gm_status processor_template_find(const char *folder, const json_t *
 
 /* Copies "bos_token" and similar keys, each a string or an object, unless an earlier file set
    them. */
-static enum gm_status special_tokens_take(json_t *config, json_t *tokens, struct gm_error *err)
+static enum gm_status special_tokens_copy(json_t *config, json_t *tokens, struct gm_error *err)
 {
     const char *key;
     json_t *value;
@@ -134,7 +134,7 @@ static enum gm_status special_token_default_set(struct gm_model_files *files, co
     if (id == GM_TOKEN_NONE || json_object_get(config, key) != NULL ||
         json_object_get(files->special_tokens, key) != NULL)
         return GM_OK;
-    const struct gm_bytes name = gm_tokenizer_text(files->tokenizer, id);
+    const struct gm_bytes name = gm_tokenizer_token_text(files->tokenizer, id);
     if (name.size_bytes > 0 &&
         json_object_set_new(files->special_tokens, key,
                             json_stringn_nocheck((const char *)name.data, name.size_bytes)) != 0)
@@ -146,10 +146,10 @@ static enum gm_status special_tokens_find(const char *folder, json_t *config,
                                           struct gm_model_files *files, struct gm_error *err)
 {
     json_t *map, *tokens = files->special_tokens;
-    GM_TRY(special_tokens_take(config, tokens, err));
-    GM_TRY(special_tokens_take(json_object_get(config, "extra_special_tokens"), tokens, err));
+    GM_TRY(special_tokens_copy(config, tokens, err));
+    GM_TRY(special_tokens_copy(json_object_get(config, "extra_special_tokens"), tokens, err));
     GM_TRY(json_read(folder, "special_tokens_map.json", &map, err));
-    const enum gm_status status = special_tokens_take(map, tokens, err);
+    const enum gm_status status = special_tokens_copy(map, tokens, err);
     json_decref(map);
     GM_TRY(status);
     GM_TRY(special_token_default_set(files, config, "bos_token",
@@ -157,8 +157,9 @@ static enum gm_status special_tokens_find(const char *folder, json_t *config,
     return special_token_default_set(files, config, "eos_token", files->end, err);
 }
 
-static enum gm_status chat_find(const char *folder, const char *template_path, json_t *config,
-                                struct gm_model_files *files, struct gm_error *err)
+static enum gm_status chat_templates_load(const char *folder, const char *template_path,
+                                          json_t *config, struct gm_model_files *files,
+                                          struct gm_error *err)
 {
     files->templates = json_object();
     files->special_tokens = json_object();
@@ -204,8 +205,9 @@ static void eos_token_find(struct gm_model_files *voice, const json_t *config, c
     const json_t *name = json_object_get(config, "eos_token");
     if (json_is_object(name))
         name = json_object_get(name, "content");
-    voice->end = json_is_string(name) ? gm_tokenizer_find(voice->tokenizer, json_string_value(name))
-                                      : GM_TOKEN_NONE;
+    voice->end = json_is_string(name)
+                     ? gm_tokenizer_added_token_find(voice->tokenizer, json_string_value(name))
+                     : GM_TOKEN_NONE;
     model_files_stop_add(voice, voice->end);
     stops_add(voice, model);
     stops_add(voice, json_object_get(model, "text_config"));
@@ -224,7 +226,8 @@ static bool is_rebuilt_by_transformers(const json_t *config, const json_t *model
            (class == NULL || strstr(class, "LlamaTokenizer") != NULL);
 }
 
-static enum gm_status templates_of(const char *folder, json_t *templates, struct gm_error *err)
+static enum gm_status folder_templates_read(const char *folder, json_t *templates,
+                                            struct gm_error *err)
 {
     json_t *config;
     GM_TRY(json_read(folder, "tokenizer_config.json", &config, err));
@@ -236,8 +239,9 @@ static enum gm_status templates_of(const char *folder, json_t *templates, struct
 bool gm_model_files_adapter_config_fits(const char *adapter, const char *base)
 {
     json_t *own = json_object(), *of_base = json_object();
-    const bool fits = templates_of(adapter, own, NULL) != GM_OK || json_object_size(own) > 0 ||
-                      templates_of(base, of_base, NULL) != GM_OK || json_object_size(of_base) == 0;
+    const bool fits =
+        folder_templates_read(adapter, own, NULL) != GM_OK || json_object_size(own) > 0 ||
+        folder_templates_read(base, of_base, NULL) != GM_OK || json_object_size(of_base) == 0;
     json_decref(own);
     json_decref(of_base);
     return fits;
@@ -252,9 +256,9 @@ static const char *folder_choose(const char *adapter, const char *folder, const 
     return own ? adapter : folder;
 }
 
-enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
-                                        const char *template_path, struct gm_model_files *out,
-                                        struct gm_error *err)
+enum gm_status gm_model_files_open_adapted(const char *folder, const char *adapter,
+                                           const char *template_path, struct gm_model_files *out,
+                                           struct gm_error *err)
 {
     const char *configured = adapter != NULL && gm_model_files_adapter_config_fits(adapter, folder)
                                  ? folder_choose(adapter, folder, "tokenizer_config.json")
@@ -286,8 +290,8 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
             gm_tokenizer_is_legacy(out->tokenizer) && is_rebuilt_by_transformers(config, model);
         const char *otherwise =
             json_object_get(config, "chat_template") != NULL ? configured : folder;
-        status = chat_find(folder_choose(adapter, otherwise, "chat_template.jinja"), template_path,
-                           config, out, err);
+        status = chat_templates_load(folder_choose(adapter, otherwise, "chat_template.jinja"),
+                                     template_path, config, out, err);
     }
     if (status == GM_OK)
         status = processor_template_find(folder, model, out->templates, err);
@@ -304,7 +308,7 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
 enum gm_status gm_model_files_open(const char *folder, struct gm_model_files *out,
                                    struct gm_error *err)
 {
-    return gm_model_files_open_with(folder, NULL, NULL, out, err);
+    return gm_model_files_open_adapted(folder, NULL, NULL, out, err);
 }
 
 void gm_model_files_close(struct gm_model_files *voice)
@@ -321,7 +325,7 @@ enum gm_status gm_model_files_has_own_template(const char *adapter, const char *
     json_t *own = json_object(), *of_base = json_object();
     enum gm_status status = template_find(adapter, "chat_template.jinja", "default", own, err);
     if (status == GM_OK)
-        status = templates_of(base, of_base, err);
+        status = folder_templates_read(base, of_base, err);
     const json_t *source = json_object_get(own, "default");
     *out = source != NULL && !json_equal(source, json_object_get(of_base, "default"));
     json_decref(own);

@@ -30,9 +30,9 @@ enum gm_status gm_model_files_open(const char *folder, struct gm_model_files *ou
                                    struct gm_error *err) GM_MUST_USE;
 /* Like gm_model_files_open, but files in the folder `adapter` override the model's, and the Jinja
    file `template_path` overrides the chat template. Either may be NULL. */
-enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
-                                        const char *template_path, struct gm_model_files *out,
-                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_model_files_open_adapted(const char *folder, const char *adapter,
+                                           const char *template_path, struct gm_model_files *out,
+                                           struct gm_error *err) GM_MUST_USE;
 void gm_model_files_close(struct gm_model_files *voice);
 
 /* Returns whether the adapter's tokenizer config should be used. It is not if the adapter lacks the

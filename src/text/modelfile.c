@@ -86,7 +86,7 @@ static bool probe_render(struct gm_chat_template *template, bool system, int que
     return rendered && out->size_bytes > 0;
 }
 
-static enum piece piece_before(int message, int questions)
+static enum piece piece_before_message(int message, int questions)
 {
     const bool last = message == 2 * questions - 2;
     if (message % 2 == 1)
@@ -96,10 +96,11 @@ static enum piece piece_before(int message, int questions)
     return last ? BEFORE_LAST : BEFORE_LATER;
 }
 
-static bool pieces_take(struct layout *layout, struct gm_bytes text, int questions)
+static bool layout_pieces_split(struct layout *layout, struct gm_bytes text, int questions)
 {
     for (int i = 0; i < 2 * questions - 1; i++) {
-        if (!split_at_mark(&text, marks[i % 2], &layout->pieces[piece_before(i, questions)]))
+        if (!split_at_mark(&text, marks[i % 2],
+                           &layout->pieces[piece_before_message(i, questions)]))
             return false;
     }
     layout->pieces[AFTER_LAST] = text;
@@ -109,7 +110,7 @@ static bool pieces_take(struct layout *layout, struct gm_bytes text, int questio
 static bool layout_matches_text(const struct layout *layout, struct gm_bytes text, int questions)
 {
     for (int i = 0; i < 2 * questions - 1; i++) {
-        if (!prefix_skip(&text, layout->pieces[piece_before(i, questions)]) ||
+        if (!prefix_skip(&text, layout->pieces[piece_before_message(i, questions)]) ||
             !prefix_skip(&text, bytes_of(marks[i % 2])))
             return false;
     }
@@ -120,8 +121,8 @@ static bool layout_find(struct gm_chat_template *template, bool system, struct l
 {
     bool found = probe_render(template, system, 1, &layout->one) &&
                  probe_render(template, system, 3, &layout->three) &&
-                 pieces_take(layout, gm_buf_view(&layout->one), 1) &&
-                 pieces_take(layout, gm_buf_view(&layout->three), 3);
+                 layout_pieces_split(layout, gm_buf_view(&layout->one), 1) &&
+                 layout_pieces_split(layout, gm_buf_view(&layout->three), 3);
     for (int questions = 1; questions <= 4 && found; questions++) {
         struct gm_buf text;
         gm_buf_init(&text, SIZE_MAX);
@@ -137,7 +138,7 @@ static void first_token_remove(struct layout *layout, const struct gm_tokenizer 
 {
     const uint32_t first = gm_tokenizer_bos_token(tokenizer);
     for (int i = BEFORE_ONLY; i <= BEFORE_FIRST && first != GM_TOKEN_NONE; i++)
-        (void)prefix_skip(&layout->pieces[i], gm_tokenizer_text(tokenizer, first));
+        (void)prefix_skip(&layout->pieces[i], gm_tokenizer_token_text(tokenizer, first));
 }
 
 /* ---- the Go template ---- */
@@ -164,7 +165,7 @@ static void string_put(struct gm_buf *out, struct gm_bytes text)
     text_append(out, "\"");
 }
 
-static void piece_put(struct gm_buf *out, struct gm_bytes rest)
+static void template_piece_put(struct gm_buf *out, struct gm_bytes rest)
 {
     for (bool system = true; system;) {
         struct gm_bytes text;
@@ -182,13 +183,13 @@ static void if_last_branch_put(struct gm_buf *out, struct gm_bytes if_last,
                                struct gm_bytes otherwise)
 {
     if (gm_bytes_equal(if_last, otherwise)) {
-        piece_put(out, otherwise);
+        template_piece_put(out, otherwise);
         return;
     }
     text_append(out, "{{ if $last }}");
-    piece_put(out, if_last);
+    template_piece_put(out, if_last);
     text_append(out, "{{ else }}");
-    piece_put(out, otherwise);
+    template_piece_put(out, otherwise);
     text_append(out, "{{ end }}");
 }
 
@@ -239,7 +240,7 @@ static void instruction_put(struct gm_buf *out, const char *name, struct gm_byte
 /* Writes the template's default system prompt, found by comparing the renderings without and with a
    system message. A default that cannot be quoted still applies, since it is part of the layout
    without a system prompt. */
-static void system_put(struct gm_buf *out, struct gm_bytes without, struct gm_bytes with)
+static void default_system_put(struct gm_buf *out, struct gm_bytes without, struct gm_bytes with)
 {
     struct gm_bytes before;
     if (!split_at_mark(&with, system_mark, &before) || !prefix_skip(&without, before) ||
@@ -255,7 +256,8 @@ static void stops_put(struct gm_buf *out, const struct gm_model_files *model, ui
     for (uint32_t i = 0; i <= model->stop_count; i++) {
         const uint32_t token = i == 0 ? turn_end : model->stops[i - 1];
         if (token != GM_TOKEN_NONE && (i == 0 || token != turn_end))
-            instruction_put(out, "PARAMETER stop", gm_tokenizer_text(model->tokenizer, token));
+            instruction_put(out, "PARAMETER stop",
+                            gm_tokenizer_token_text(model->tokenizer, token));
     }
 }
 
@@ -272,7 +274,7 @@ static void instructions_put(struct gm_buf *out, const struct layout *without,
     layout_put(out, without->pieces);
     text_append(out, with != NULL ? "\n{{- end }}\"\"\"\n" : "\"\"\"\n");
     if (with != NULL)
-        system_put(out, without->pieces[BEFORE_ONLY], with->pieces[BEFORE_ONLY]);
+        default_system_put(out, without->pieces[BEFORE_ONLY], with->pieces[BEFORE_ONLY]);
     text_append(out, no_penalty);
 }
 

@@ -88,8 +88,8 @@ static struct mark char_at(const struct rule *rule, struct gm_bytes text, size_t
 }
 
 /* Returns the end of the run of at most `most` characters of `class` that starts at `at`. */
-static size_t run_end(const struct rule *rule, struct gm_bytes text, size_t at,
-                      enum gm_char_class class, size_t most)
+static size_t char_class_run_end(const struct rule *rule, struct gm_bytes text, size_t at,
+                                 enum gm_char_class class, size_t most)
 {
     for (; most > 0; most--) {
         struct mark next = char_at(rule, text, at);
@@ -185,15 +185,16 @@ static size_t word_size(const struct rule *rule, struct gm_bytes text, struct ma
     const bool leads = rule->modern ? may_precede_letters(first) : space;
     struct mark second = char_at(rule, text, first.size);
     if (leads && second.size > 0 && second.class == GM_CHAR_LETTER)
-        return run_end(rule, text, first.size, GM_CHAR_LETTER, SIZE_MAX);
+        return char_class_run_end(rule, text, first.size, GM_CHAR_LETTER, SIZE_MAX);
     if (first.class == GM_CHAR_LETTER)
-        return run_end(rule, text, 0, GM_CHAR_LETTER, SIZE_MAX);
+        return char_class_run_end(rule, text, 0, GM_CHAR_LETTER, SIZE_MAX);
     if (first.class == GM_CHAR_NUMBER)
-        return run_end(rule, text, 0, GM_CHAR_NUMBER, rule->numbers > 0 ? rule->numbers : SIZE_MAX);
+        return char_class_run_end(rule, text, 0, GM_CHAR_NUMBER,
+                                  rule->numbers > 0 ? rule->numbers : SIZE_MAX);
     if (space && second.size > 0 && second.class == GM_CHAR_NUMBER && rule->numbers == 0)
-        return run_end(rule, text, 1, GM_CHAR_NUMBER, SIZE_MAX);
+        return char_class_run_end(rule, text, 1, GM_CHAR_NUMBER, SIZE_MAX);
     size_t from = space ? 1 : 0;
-    size_t end = run_end(rule, text, from, GM_CHAR_OTHER, SIZE_MAX);
+    size_t end = char_class_run_end(rule, text, from, GM_CHAR_OTHER, SIZE_MAX);
     if (end == from)
         return 0;
     while (rule->modern && end < text.size_bytes &&

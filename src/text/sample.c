@@ -79,7 +79,7 @@ static enum gm_status loss_mask_compute(const struct gm_tokenizer *tokenizer, co
         while (next < end_count && ends[next] <= at)
             next++;
         uint8_t learned = next % 2 == 1;
-        at += gm_tokenizer_text(tokenizer, gm_load_u32(out->ids.data + i)).size_bytes;
+        at += gm_tokenizer_token_text(tokenizer, gm_load_u32(out->ids.data + i)).size_bytes;
         learned |= next < end_count && ends[next] < at;
         gm_buf_append(&out->learned, &learned, 1);
     }

@@ -15,7 +15,8 @@ enum gm_status gm_token_io_open(const char *folder, const char *adapter, uint32_
                                 struct gm_token_io *out, struct gm_error *err)
 {
     *out = (struct gm_token_io){0};
-    const enum gm_status status = gm_model_files_open_with(folder, adapter, NULL, &out->voice, err);
+    const enum gm_status status =
+        gm_model_files_open_adapted(folder, adapter, NULL, &out->voice, err);
     out->kind = gm_token_io_kind(status == GM_OK, vocab);
     return status == GM_NOT_FOUND ? GM_OK : status;
 }
@@ -70,9 +71,10 @@ static struct gm_bytes token_text(const struct gm_token_io *speech, uint32_t tok
     *room = (uint8_t)token;
     if (speech->kind == GM_TOKEN_IO_BYTES)
         return (struct gm_bytes){room, 1};
-    if (speech->kind == GM_TOKEN_IO_NUMBERS || gm_tokenizer_special(speech->voice.tokenizer, token))
+    if (speech->kind == GM_TOKEN_IO_NUMBERS ||
+        gm_tokenizer_is_special(speech->voice.tokenizer, token))
         return (struct gm_bytes){NULL, 0};
-    return gm_tokenizer_text(speech->voice.tokenizer, token);
+    return gm_tokenizer_token_text(speech->voice.tokenizer, token);
 }
 
 void gm_token_io_decode(const struct gm_token_io *speech, const uint32_t *tokens, size_t count,

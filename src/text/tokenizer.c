@@ -144,7 +144,7 @@ static enum gm_status added_token_emit(struct encode *encode, uint32_t id, struc
     if (places != NULL) {
         const size_t start = (size_t)(name.data - places->text);
         offsets_map_until(places, start);
-        places->size += gm_tokenizer_text(encode->tokenizer, id).size_bytes;
+        places->size += gm_tokenizer_token_text(encode->tokenizer, id).size_bytes;
         offsets_map_until(places, start + name.size_bytes);
         return GM_OK;
     }
@@ -231,15 +231,15 @@ void gm_tokenizer_normalize(const struct gm_tokenizer *tokenizer, struct gm_byte
     gm_buf_append(out, text.data + from, text.size_bytes - from);
 }
 
-static enum gm_status normal_encode(struct encode *encode, struct gm_bytes text,
-                                    enum gm_place place)
+static enum gm_status normalized_text_encode(struct encode *encode, struct gm_bytes text,
+                                             enum gm_place place)
 {
     (void)place;
     return encode->tokenizer->digits > 0 ? digits_encode(encode, text) : words_encode(encode, text);
 }
 
-static enum gm_status piece_normalize(struct encode *encode, struct gm_bytes text,
-                                      enum gm_place place)
+static enum gm_status piece_normalize_encode(struct encode *encode, struct gm_bytes text,
+                                             enum gm_place place)
 {
     struct gm_buf normal;
     gm_buf_init(&normal, SIZE_MAX);
@@ -247,19 +247,21 @@ static enum gm_status piece_normalize(struct encode *encode, struct gm_bytes tex
     enum gm_status status = normal.status;
     if (status == GM_OK)
         status = encode->tokenizer->late
-                     ? normal_encode(encode, gm_buf_view(&normal), place)
-                     : added_tokens_split(encode, 1, gm_buf_view(&normal), place, normal_encode);
+                     ? normalized_text_encode(encode, gm_buf_view(&normal), place)
+                     : added_tokens_split(encode, 1, gm_buf_view(&normal), place,
+                                          normalized_text_encode);
     gm_buf_fini(&normal);
     return status;
 }
 
-static enum gm_status raw_encode(struct encode *encode, struct gm_bytes text, enum gm_place place)
+static enum gm_status raw_text_encode(struct encode *encode, struct gm_bytes text,
+                                      enum gm_place place)
 {
     const struct gm_tokenizer *t = encode->tokenizer;
     if (!t->nfc && !t->spaces && t->prefix == GM_PREFIX_NONE)
-        return added_tokens_split(encode, 1, text, place, normal_encode);
-    return t->late ? added_tokens_split(encode, 1, text, place, piece_normalize)
-                   : piece_normalize(encode, text, place);
+        return added_tokens_split(encode, 1, text, place, normalized_text_encode);
+    return t->late ? added_tokens_split(encode, 1, text, place, piece_normalize_encode)
+                   : piece_normalize_encode(encode, text, place);
 }
 
 enum gm_status gm_tokenizer_encode(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
@@ -270,7 +272,7 @@ enum gm_status gm_tokenizer_encode(const struct gm_tokenizer *tokenizer, struct 
         gm_utf8_valid_prefix_bytes(text) == text.size_bytes ? GM_OK : GM_INVALID;
     if (status == GM_OK)
         status = added_tokens_split(&encode, 0, text, begins ? GM_PLACE_START : GM_PLACE_INSIDE,
-                                    raw_encode);
+                                    raw_text_encode);
     gm_bpe_scratch_fini(&encode.room);
     if (status == GM_INVALID)
         return gm_error_set(err, status, "not valid UTF-8");
@@ -330,7 +332,7 @@ enum gm_status gm_tokenizer_offsets_map(const struct gm_tokenizer *tokenizer, st
 /* ---- finding safe split points ---- */
 
 /* Returns the code point that ends at `at`, or 0 at the start of the text. */
-static uint32_t code_before(struct gm_bytes text, size_t at)
+static uint32_t code_point_before(struct gm_bytes text, size_t at)
 {
     uint32_t code = 0;
     size_t from = at;
@@ -354,7 +356,7 @@ static bool is_word_boundary(const struct gm_tokenizer *tokenizer, struct gm_byt
         return false;
     enum gm_char_class next = gm_char_class(code);
     return (next == GM_CHAR_SPACE || next == GM_CHAR_OTHER) &&
-           gm_char_class(code_before(text, at)) == GM_CHAR_LETTER;
+           gm_char_class(code_point_before(text, at)) == GM_CHAR_LETTER;
 }
 
 /* Returns the last certain word boundary at or before `at`, or 0. */
@@ -387,33 +389,34 @@ size_t gm_tokenizer_split_point(const struct gm_tokenizer *tokenizer, struct gm_
 
 /* ---- tokens ---- */
 
-uint32_t gm_tokenizer_vocab(const struct gm_tokenizer *tokenizer)
+uint32_t gm_tokenizer_vocab_size(const struct gm_tokenizer *tokenizer)
 {
     return tokenizer->token_count;
 }
 
 void gm_tokenizer_vocab_fit(struct gm_tokenizer *tokenizer, uint32_t rows)
 {
-    if (tokenizer->token_count == rows + 1 && gm_tokenizer_find(tokenizer, image_token) == rows)
+    if (tokenizer->token_count == rows + 1 &&
+        gm_tokenizer_added_token_find(tokenizer, image_token) == rows)
         tokenizer->token_count = rows;
 }
 
-struct gm_bytes gm_tokenizer_text(const struct gm_tokenizer *tokenizer, uint32_t id)
+struct gm_bytes gm_tokenizer_token_text(const struct gm_tokenizer *tokenizer, uint32_t id)
 {
     return id < tokenizer->token_count ? tokenizer->tokens[id].text : (struct gm_bytes){NULL, 0};
 }
 
-bool gm_tokenizer_special(const struct gm_tokenizer *tokenizer, uint32_t id)
+bool gm_tokenizer_is_special(const struct gm_tokenizer *tokenizer, uint32_t id)
 {
     return id < tokenizer->token_count && tokenizer->tokens[id].special;
 }
 
-bool gm_tokenizer_added(const struct gm_tokenizer *tokenizer, uint32_t id)
+bool gm_tokenizer_is_added(const struct gm_tokenizer *tokenizer, uint32_t id)
 {
     return id < tokenizer->token_count && tokenizer->tokens[id].added;
 }
 
-uint32_t gm_tokenizer_find(const struct gm_tokenizer *tokenizer, const char *name)
+uint32_t gm_tokenizer_added_token_find(const struct gm_tokenizer *tokenizer, const char *name)
 {
     struct gm_bytes bytes = {(const uint8_t *)name, strlen(name)};
     uint32_t id = gm_vocab_find(&tokenizer->added[0].names, bytes);
@@ -430,14 +433,14 @@ bool gm_tokenizer_is_legacy(const struct gm_tokenizer *tokenizer)
     return tokenizer->prefix == GM_PREFIX_PIECE;
 }
 
-enum gm_token_strip gm_tokenizer_strip(const struct gm_tokenizer *tokenizer)
+enum gm_token_strip gm_tokenizer_strip_mode(const struct gm_tokenizer *tokenizer)
 {
     return tokenizer->strip;
 }
 
 bool gm_tokenizer_is_fallback(const struct gm_tokenizer *tokenizer, uint32_t id)
 {
-    const struct gm_bytes text = gm_tokenizer_text(tokenizer, id);
+    const struct gm_bytes text = gm_tokenizer_token_text(tokenizer, id);
     return tokenizer->spaces && text.size_bytes == 1 &&
            text.data == &tokenizer->bytes[text.data[0]];
 }

@@ -36,19 +36,19 @@ enum gm_status gm_tokenizer_offsets_map(const struct gm_tokenizer *tokenizer, st
 size_t gm_tokenizer_split_point(const struct gm_tokenizer *tokenizer, struct gm_bytes text);
 
 /* Returns the vocabulary size, which is the largest id plus one. */
-uint32_t gm_tokenizer_vocab(const struct gm_tokenizer *tokenizer);
+uint32_t gm_tokenizer_vocab_size(const struct gm_tokenizer *tokenizer);
 /* Fits the vocabulary to a model with `rows` embedding rows. Gemma 3's text-only models have no row
    for the last token, which stands for images. That token is then removed, and texts that contain
    it are refused. */
 void gm_tokenizer_vocab_fit(struct gm_tokenizer *tokenizer, uint32_t rows);
 /* Returns a token's bytes, which may be part of a character, or an empty view for an unused id. */
-struct gm_bytes gm_tokenizer_text(const struct gm_tokenizer *tokenizer, uint32_t id);
+struct gm_bytes gm_tokenizer_token_text(const struct gm_tokenizer *tokenizer, uint32_t id);
 /* Returns whether the token is a special one, such as BOS, EOS or a role marker, and not text. */
-bool gm_tokenizer_special(const struct gm_tokenizer *tokenizer, uint32_t id);
+bool gm_tokenizer_is_special(const struct gm_tokenizer *tokenizer, uint32_t id);
 /* Returns whether the token is among the file's "added_tokens", as chat markers are. */
-bool gm_tokenizer_added(const struct gm_tokenizer *tokenizer, uint32_t id);
+bool gm_tokenizer_is_added(const struct gm_tokenizer *tokenizer, uint32_t id);
 /* Returns the id of the added token with this name, or GM_TOKEN_NONE. */
-uint32_t gm_tokenizer_find(const struct gm_tokenizer *tokenizer, const char *name);
+uint32_t gm_tokenizer_added_token_find(const struct gm_tokenizer *tokenizer, const char *name);
 /* Returns the BOS token that the model expects before every text, or GM_TOKEN_NONE. */
 uint32_t gm_tokenizer_bos_token(const struct gm_tokenizer *tokenizer);
 /* What the decoder in tokenizer.json strips from the start of a decoded text. */
@@ -57,7 +57,7 @@ enum gm_token_strip {
     GM_STRIP_SPACE,  /* one space, as the Strip decoder does */
     GM_STRIP_SPACES, /* all leading spaces of the first token, as the Metaspace decoder does */
 };
-enum gm_token_strip gm_tokenizer_strip(const struct gm_tokenizer *tokenizer);
+enum gm_token_strip gm_tokenizer_strip_mode(const struct gm_tokenizer *tokenizer);
 /* Returns whether the token is a byte fallback such as <0x0A>, used for characters that the
    vocabulary lacks. */
 bool gm_tokenizer_is_fallback(const struct gm_tokenizer *tokenizer, uint32_t id);

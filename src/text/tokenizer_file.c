@@ -365,8 +365,8 @@ static enum gm_status model_read(struct load *load, const json_t *model)
 /* ---- tokens by id ---- */
 
 /* Checks the size limits after the token `id` has been added to `added`. */
-static enum gm_status added_check(const struct load *load, const struct gm_added *added,
-                                  uint32_t id)
+static enum gm_status added_token_limits_check(const struct load *load,
+                                               const struct gm_added *added, uint32_t id)
 {
     const struct gm_added *both = load->tokenizer->added;
     if (added->size_max > GM_ADDED_BYTES_MAX)
@@ -380,7 +380,7 @@ static enum gm_status added_check(const struct load *load, const struct gm_added
     return GM_OK;
 }
 
-static enum gm_status added_read(struct load *load, const json_t *object)
+static enum gm_status added_token_read(struct load *load, const json_t *object)
 {
     struct gm_tokenizer *t = load->tokenizer;
     const char *content = text_of(object, "content");
@@ -405,7 +405,7 @@ static enum gm_status added_read(struct load *load, const json_t *object)
     if (name.size_bytes > added->size_max)
         added->size_max = name.size_bytes;
     gm_buf_fini(&name);
-    return status == GM_OK ? added_check(load, added, id)
+    return status == GM_OK ? added_token_limits_check(load, added, id)
                            : invalid_file_error(load, "not enough memory");
 }
 
@@ -514,7 +514,7 @@ static enum gm_status root_read(struct load *load, const json_t *root)
     if (gm_vocab_init(&t->added[0].names, json_array_size(added)) != GM_OK ||
         gm_vocab_init(&t->added[1].names, json_array_size(added)) != GM_OK)
         return invalid_file_error(load, "not enough memory");
-    json_array_foreach(added, i, each) GM_TRY(added_read(load, each));
+    json_array_foreach(added, i, each) GM_TRY(added_token_read(load, each));
     if (gm_matcher_init(&t->added[0].matcher, &t->added[0].names) != GM_OK ||
         gm_matcher_init(&t->added[1].matcher, &t->added[1].names) != GM_OK)
         return invalid_file_error(load, "not enough memory");

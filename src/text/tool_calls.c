@@ -23,7 +23,7 @@ const json_t *gm_tool_find(const json_t *tools, const json_t *name)
 }
 
 /* If *text starts with `word` after any white space, advances past it and returns true. */
-static bool word_take(const char **text, const char *word)
+static bool word_skip_if_next(const char **text, const char *word)
 {
     const char *at = *text + strspn(*text, " \t\r\n");
     const bool found = strncmp(at, word, strlen(word)) == 0;
@@ -33,7 +33,7 @@ static bool word_take(const char **text, const char *word)
 
 /* Returns a new string of the text before `end`, and advances past `end`. Returns NULL if `end`
    does not occur. */
-static json_t *string_take(const char **text, const char *end)
+static json_t *string_read_until(const char **text, const char *end)
 {
     const char *begin = *text, *found = strstr(begin, end);
     *text = found != NULL ? found + strlen(end) : begin + strlen(begin);
@@ -73,18 +73,18 @@ static bool is_big_integer(const json_t *value)
 
 /* Parses Gemma's call format, whose keys are unquoted and whose strings stand unescaped between
    <|"|> markers. */
-static json_t *gemma_read(const char *text, const json_t *tools)
+static json_t *gemma_call_parse(const char *text, const json_t *tools)
 {
     static const char quote[] = "<|\"|>";
     struct gm_buf json;
-    json_t *name = string_take(&text, "{");
+    json_t *name = string_read_until(&text, "{");
     gm_buf_init(&json, SIZE_MAX);
     gm_buf_append(&json, "{", 1);
     while (*text != '\0') {
         const size_t size = strcspn(text, "{}[],:<\" \n");
         if (strncmp(text, quote, strlen(quote)) == 0) {
             text += strlen(quote);
-            quoted_append(&json, string_take(&text, quote));
+            quoted_append(&json, string_read_until(&text, quote));
             continue;
         }
         if (size > 0 && text[size] == ':')
@@ -159,12 +159,13 @@ static json_t *string_unwrap(struct gm_bytes written)
    string. */
 static json_t *qwen_call_read(const char *text, const json_t *tools)
 {
-    json_t *name = string_take(&text, ">"), *arguments = json_object();
+    json_t *name = string_read_until(&text, ">"), *arguments = json_object();
     const json_t *function = json_object_get(gm_tool_find(tools, name), "function");
     const json_t *schemas = json_object_get(json_object_get(function, "parameters"), "properties");
     int failed = 0;
-    while (failed == 0 && word_take(&text, "<parameter=")) {
-        json_t *key = string_take(&text, ">"), *written = string_take(&text, "</parameter>");
+    while (failed == 0 && word_skip_if_next(&text, "<parameter=")) {
+        json_t *key = string_read_until(&text, ">"),
+               *written = string_read_until(&text, "</parameter>");
         const struct gm_bytes bytes = gm_chat_trim(gm_json_bytes(written));
         json_t *string = gm_json_from_bytes(bytes);
         json_t *parsed = json_read(bytes, tools);
@@ -179,7 +180,7 @@ static json_t *qwen_call_read(const char *text, const json_t *tools)
         json_decref(key);
         json_decref(written);
     }
-    if (failed == 0 && word_take(&text, "</function>"))
+    if (failed == 0 && word_skip_if_next(&text, "</function>"))
         return json_pack("{s:o, s:o}", "name", name, "arguments", arguments);
     json_decref(name);
     json_decref(arguments);
@@ -217,8 +218,8 @@ bool gm_tool_calls_read(struct gm_bytes text, const json_t *tools, json_t *calls
 {
     json_t *string = gm_json_from_bytes(text);
     const char *at = (const char *)gm_json_bytes(string).data;
-    json_t *given = word_take(&at, "call:") ? gemma_read(at, tools)
-                    : word_take(&at, "<function=")
+    json_t *given = word_skip_if_next(&at, "call:") ? gemma_call_parse(at, tools)
+                    : word_skip_if_next(&at, "<function=")
                         ? qwen_call_read(at, tools)
                         : json_read((struct gm_bytes){(const uint8_t *)at, strlen(at)}, tools);
     json_decref(string);
@@ -234,7 +235,7 @@ static size_t name_size(const char *text)
 
 /* Parses Ministral's name[ARGS]{...} format. The markers are optional, since they are missing from
    the text if they are special tokens. */
-static json_t *ministral_read(const char *text)
+static json_t *ministral_calls_parse(const char *text)
 {
     json_t *calls = json_array();
     for (const char *end = text + strlen(text); *(text += strspn(text, " \t\r\n")) != '\0';) {
@@ -242,7 +243,7 @@ static json_t *ministral_read(const char *text)
         const size_t size = name_size(name);
         json_error_t read = {0};
         text += size;
-        (void)word_take(&text, "[ARGS]");
+        (void)word_skip_if_next(&text, "[ARGS]");
         json_t *arguments =
             size > 0 ? json_loadb(text, (size_t)(end - text), JSON_DISABLE_EOF_CHECK, &read) : NULL;
         if (json_array_append_new(
@@ -251,7 +252,7 @@ static json_t *ministral_read(const char *text)
             return NULL;
         }
         text += read.position;
-        (void)word_take(&text, "[TOOL_CALLS]");
+        (void)word_skip_if_next(&text, "[TOOL_CALLS]");
     }
     return calls;
 }
@@ -283,8 +284,8 @@ static const char *python_word_append(struct gm_buf *json, const char *word)
         {"True", "true"}, {"False", "false"}, {"None", "null"}};
     const size_t size = name_size(word);
     const char *end = word + size;
-    const bool calls = word_take(&end, "(");
-    if (calls || word_take(&end, "=")) {
+    const bool calls = word_skip_if_next(&end, "(");
+    if (calls || word_skip_if_next(&end, "=")) {
         gm_buf_print(json, "%s", calls ? "{\"name\":" : "");
         quoted_append(json, json_stringn(word, size));
         gm_buf_print(json, "%s", calls ? ",\"arguments\":{" : ":");
@@ -301,7 +302,7 @@ static const char *python_word_append(struct gm_buf *json, const char *word)
 }
 
 /* Parses LFM2's format, a list of Python calls whose values may also be JSON. */
-static json_t *python_read(const char *text)
+static json_t *python_calls_parse(const char *text)
 {
     struct gm_buf json;
     gm_buf_init(&json, SIZE_MAX);
@@ -326,8 +327,8 @@ bool gm_tool_calls_read_for_comparison(struct gm_bytes text, json_t *calls)
         return true;
     json_t *string = gm_json_from_bytes(text);
     const char *at = (const char *)gm_json_bytes(string).data;
-    const bool valid =
-        calls_add(calls, ministral_read(at), NULL) || calls_add(calls, python_read(at), NULL);
+    const bool valid = calls_add(calls, ministral_calls_parse(at), NULL) ||
+                       calls_add(calls, python_calls_parse(at), NULL);
     json_decref(string);
     return valid;
 }

@@ -94,7 +94,7 @@ static json_t *tokens_text(const struct gm_tool_chat *chat, struct gm_token_run 
     gm_buf_init(&raw, SIZE_MAX);
     gm_buf_init(&valid, SIZE_MAX);
     for (size_t i = 0; i < run.count; i++)
-        append(&raw, gm_tokenizer_text(chat->tokenizer, run.tokens[i]));
+        append(&raw, gm_tokenizer_token_text(chat->tokenizer, run.tokens[i]));
     for (struct gm_bytes left = gm_buf_view(&raw); left.size_bytes > 0;) {
         const size_t size = gm_utf8_valid_prefix_bytes(left);
         append(&valid, size > 0 ? bytes_prefix(left, size) : bytes_of("\xef\xbf\xbd"));
@@ -148,8 +148,8 @@ static void call_read(struct turn *turn, struct gm_bytes body, struct gm_bytes w
 
 /* Reads the call or reasoning section whose body begins at `from`, and returns the text after it. A
    section that is not closed ends with the turn. */
-static struct gm_bytes part_read(struct turn *turn, const struct marks *marks, struct gm_bytes text,
-                                 size_t from)
+static struct gm_bytes marked_section_read(struct turn *turn, const struct marks *marks,
+                                           struct gm_bytes text, size_t from)
 {
     if (marks->close == NULL) {
         call_read(turn, text, text);
@@ -167,7 +167,7 @@ static struct gm_bytes part_read(struct turn *turn, const struct marks *marks, s
     return after;
 }
 
-static const struct marks *reasoning_at(struct gm_bytes text)
+static const struct marks *reasoning_marks_at_start(struct gm_bytes text)
 {
     for (size_t i = 0; i < REASONING_FORMS; i++) {
         if (bytes_start_with(text, reasoning_marks[i].open))
@@ -177,10 +177,10 @@ static const struct marks *reasoning_at(struct gm_bytes text)
 }
 
 /* Returns the markers of a reasoning section that opens at the very end of `text`, or NULL. */
-static const struct marks *reasoning_opened(struct gm_bytes text)
+static const struct marks *reasoning_marks_at_end(struct gm_bytes text)
 {
     for (; text.size_bytes > 0; text = bytes_from(text, 1)) {
-        const struct marks *marks = reasoning_at(text);
+        const struct marks *marks = reasoning_marks_at_start(text);
         if (marks == NULL)
             continue;
         const struct gm_bytes after = gm_chat_trim(bytes_from(text, strlen(marks->open)));
@@ -209,8 +209,8 @@ static json_t *message_make(const struct turn *turn)
     return message;
 }
 
-static json_t *text_read(const struct gm_tool_chat *chat, const struct marks *opened,
-                         struct gm_bytes text, json_t *calls)
+static json_t *turn_text_parse(const struct gm_tool_chat *chat, const struct marks *opened,
+                               struct gm_bytes text, json_t *calls)
 {
     const struct marks *call = chat->call;
     const bool may_call = call->bare_word == NULL || bytes_contain(text, bytes_of(call->bare_word));
@@ -218,13 +218,13 @@ static json_t *text_read(const struct gm_tool_chat *chat, const struct marks *op
     gm_buf_init(&turn.content, SIZE_MAX);
     gm_buf_init(&turn.reasoning, SIZE_MAX);
     if (opened != NULL)
-        text = part_read(&turn, opened, text, 0);
+        text = marked_section_read(&turn, opened, text, 0);
     while (text.size_bytes > 0) {
         const struct marks *marks =
-            may_call && bytes_start_with(text, call->open) ? call : reasoning_at(text);
+            may_call && bytes_start_with(text, call->open) ? call : reasoning_marks_at_start(text);
         if (marks == NULL)
             append(&turn.content, bytes_prefix(text, 1));
-        text = marks != NULL ? part_read(&turn, marks, text, strlen(marks->open))
+        text = marks != NULL ? marked_section_read(&turn, marks, text, strlen(marks->open))
                              : bytes_from(text, 1);
     }
     json_t *message = message_make(&turn);
@@ -240,10 +240,10 @@ json_t *gm_tool_chat_turn_read(const struct gm_tool_chat *chat, struct gm_token_
     json_t *opening =
         tokens_text(chat, (struct gm_token_run){before.tokens + before.count - count, count});
     json_t *text = tokens_text(chat, turn);
-    json_t *message =
-        opening != NULL && text != NULL
-            ? text_read(chat, reasoning_opened(gm_json_bytes(opening)), gm_json_bytes(text), calls)
-            : NULL;
+    json_t *message = opening != NULL && text != NULL
+                          ? turn_text_parse(chat, reasoning_marks_at_end(gm_json_bytes(opening)),
+                                            gm_json_bytes(text), calls)
+                          : NULL;
     json_decref(opening);
     json_decref(text);
     return message;
@@ -253,18 +253,18 @@ json_t *gm_tool_chat_turn_read(const struct gm_tool_chat *chat, struct gm_token_
 
 static bool is_control_token(const struct gm_tool_chat *chat, uint32_t id)
 {
-    const struct gm_bytes text = gm_tokenizer_text(chat->tokenizer, id);
+    const struct gm_bytes text = gm_tokenizer_token_text(chat->tokenizer, id);
     char name[MARK_CHARS] = "";
-    if (gm_tokenizer_special(chat->tokenizer, id))
+    if (gm_tokenizer_is_special(chat->tokenizer, id))
         return true;
-    if (!gm_tokenizer_added(chat->tokenizer, id) || text.size_bytes >= sizeof name ||
+    if (!gm_tokenizer_is_added(chat->tokenizer, id) || text.size_bytes >= sizeof name ||
         !(bytes_start_with(text, "<") || bytes_start_with(text, "[")))
         return false;
     memcpy(name, text.data, text.size_bytes);
     return gm_chat_template_mentions(chat->template, name);
 }
 
-static size_t control_count(const struct gm_tool_chat *chat, const struct gm_buf *ids)
+static size_t control_token_count(const struct gm_tool_chat *chat, const struct gm_buf *ids)
 {
     size_t count = 0;
     for (size_t at = 0; at < ids->size_bytes; at += ID_BYTES)
@@ -286,7 +286,7 @@ static json_t *control_tokens_escape(const struct gm_tool_chat *chat, const json
         const uint32_t id = gm_load_u32(ids.data + at);
         if (!is_control_token(chat, id))
             continue;
-        const size_t start = bytes_find(text, gm_tokenizer_text(chat->tokenizer, id));
+        const size_t start = bytes_find(text, gm_tokenizer_token_text(chat->tokenizer, id));
         const size_t cut = start + gm_utf8_read(bytes_from(text, start), &code);
         append(&out, bytes_prefix(text, cut));
         append(&out, bytes_of(cut_mark));
@@ -302,7 +302,7 @@ static json_t *control_tokens_escape(const struct gm_tool_chat *chat, const json
 
 /* Returns a test conversation with a question and a call of the tool `name`. It takes over the
    reference to `name`. */
-static json_t *probe_make(json_t *name)
+static json_t *probe_conversation_make(json_t *name)
 {
     return json_pack("[{s:s, s:s}, {s:s, s:s, s:[{s:s, s:{s:o, s:{s:s}}}]}]", "role", "user",
                      "content", "Probe question", "role", "assistant", "content", "", "tool_calls",
@@ -325,7 +325,7 @@ static json_t *conversation_make(const struct gm_tool_chat *chat, const json_t *
                               ? json_string(withheld_text)
                               : control_tokens_escape(chat, json_object_get(result, "content"));
         if (i == 0)
-            messages = probe_make(json_incref(name));
+            messages = probe_conversation_make(json_incref(name));
         failed |= json_array_append_new(messages, json_pack("{s:s, s:o, s:o}", "role", "tool",
                                                             "name", name, "content", content));
     }
@@ -372,15 +372,17 @@ static enum gm_status reply_render(struct gm_tool_chat *chat, json_t *variables,
     if (!bytes_contain(text, closing))
         return gm_error_set(err, GM_UNSUPPORTED,
                             "this one writes a call differently once a result follows");
-    *reply = bytes_from(text, bytes_find(text, closing) + closing.size_bytes -
-                                  gm_tokenizer_text(chat->tokenizer, chat->call_end).size_bytes);
+    *reply =
+        bytes_from(text, bytes_find(text, closing) + closing.size_bytes -
+                             gm_tokenizer_token_text(chat->tokenizer, chat->call_end).size_bytes);
     return GM_OK;
 }
 
 /* Escaping cannot foresee how a template transforms a text. The results are therefore used only if
    they yield no more control tokens than placeholders do. */
-enum gm_status gm_tool_chat_reply(struct gm_tool_chat *chat, json_t *variables,
-                                  const json_t *messages, struct gm_buf *ids, struct gm_error *err)
+enum gm_status gm_tool_chat_results_encode(struct gm_tool_chat *chat, json_t *variables,
+                                           const json_t *messages, struct gm_buf *ids,
+                                           struct gm_error *err)
 {
     struct gm_bytes text = {0};
     struct gm_buf shown;
@@ -390,7 +392,7 @@ enum gm_status gm_tool_chat_reply(struct gm_tool_chat *chat, json_t *variables,
     enum gm_status status = reply_render(chat, variables, messages, false, &text, NULL);
     if (status == GM_OK)
         status = pieces_encode(chat, text, &shown, NULL);
-    if (status == GM_OK && control_count(chat, &shown) <= control_count(chat, ids)) {
+    if (status == GM_OK && control_token_count(chat, &shown) <= control_token_count(chat, ids)) {
         ids->size_bytes = 0;
         append(ids, gm_buf_view(&shown));
     }
@@ -418,7 +420,7 @@ static enum gm_status call_format_detect(struct gm_tool_chat *chat, struct gm_by
                                          struct gm_error *err)
 {
     for (chat->call = call_marks; chat->call < call_marks + CALL_FORMS; chat->call++) {
-        json_t *calls = json_array(), *message = text_read(chat, NULL, turn, calls);
+        json_t *calls = json_array(), *message = turn_text_parse(chat, NULL, turn, calls);
         const json_t *name = gm_tool_name(json_array_get(calls, 0));
         const bool read = gm_bytes_equal(gm_json_bytes(name), bytes_of(probe_name));
         json_decref(calls);
@@ -450,7 +452,7 @@ static enum gm_status call_probe(struct gm_tool_chat *chat, struct gm_bytes text
     if ((chat->closing = gm_json_from_bytes(closing)) == NULL)
         return gm_error_no_memory(err);
     text.size_bytes = (size_t)(closing.data - text.data) + closing.size_bytes -
-                      gm_tokenizer_text(chat->tokenizer, chat->call_end).size_bytes;
+                      gm_tokenizer_token_text(chat->tokenizer, chat->call_end).size_bytes;
     return call_format_detect(chat, bytes_from(text, bytes_find(text, bytes_of("Probe question"))),
                               err);
 }
@@ -471,7 +473,7 @@ static enum gm_status result_probe(struct gm_tool_chat *chat, json_t *variables,
 static enum gm_status template_probe(struct gm_tool_chat *chat, json_t *variables,
                                      struct gm_error *err)
 {
-    struct gm_conversation probe = {.messages = probe_make(json_string(probe_name)),
+    struct gm_conversation probe = {.messages = probe_conversation_make(json_string(probe_name)),
                                     .variables = variables};
     struct gm_bytes text = {0};
     struct gm_buf ids;

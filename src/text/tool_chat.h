@@ -39,8 +39,8 @@ json_t *gm_tool_chat_turn_read(const struct gm_tool_chat *chat, struct gm_token_
 
 /* Replaces `ids` by the little-endian token ids that follow a turn's end token: the tool results in
    `messages`, each with the strings "name" and "content", and the start of the next turn. */
-enum gm_status gm_tool_chat_reply(struct gm_tool_chat *chat, json_t *variables,
-                                  const json_t *messages, struct gm_buf *ids,
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_tool_chat_results_encode(struct gm_tool_chat *chat, json_t *variables,
+                                           const json_t *messages, struct gm_buf *ids,
+                                           struct gm_error *err) GM_MUST_USE;
 
 #endif

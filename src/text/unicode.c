@@ -151,7 +151,7 @@ static uint32_t decompose(uint32_t code, uint32_t out[static PARTS_MAX])
 }
 
 /* Returns the canonical composition of two characters, or 0 if they do not compose. */
-static uint32_t compose(uint32_t first, uint32_t second)
+static uint32_t code_points_compose(uint32_t first, uint32_t second)
 {
     if (first - LEADING < LEADING_COUNT && second - VOWEL < VOWEL_COUNT)
         return HANGUL + ((first - LEADING) * VOWEL_COUNT + second - VOWEL) * TRAILING_COUNT;
@@ -184,7 +184,7 @@ struct run {
     struct gm_buf *out;
 };
 
-static void run_sort(struct run *run)
+static void combining_marks_sort(struct run *run)
 {
     for (uint32_t i = 1; i < run->count; i++) {
         uint32_t moved = run->codes[i], at = i;
@@ -194,7 +194,7 @@ static void run_sort(struct run *run)
     }
 }
 
-static void run_compose(struct run *run)
+static void combining_marks_compose(struct run *run)
 {
     const uint32_t blocked = UINT8_MAX + 1;
     /* `first` indexes the last starter (class 0), which marks compose with. */
@@ -203,9 +203,10 @@ static void run_compose(struct run *run)
     uint32_t last = begun ? 0 : blocked;
     for (uint32_t i = 1; i < run->count; i++) {
         uint32_t order = run->codes[i] >> 24;
-        uint32_t made = last < order || last == 0
-                            ? compose(run->codes[first] & 0xffffff, run->codes[i] & 0xffffff)
-                            : 0;
+        uint32_t made =
+            last < order || last == 0
+                ? code_points_compose(run->codes[first] & 0xffffff, run->codes[i] & 0xffffff)
+                : 0;
         if (made != 0) {
             run->codes[first] = made;
             continue;
@@ -220,12 +221,12 @@ static void run_compose(struct run *run)
     run->count = kept;
 }
 
-static void run_end(struct run *run)
+static void combining_run_flush(struct run *run)
 {
     uint8_t text[4];
     if (run->count > 1) {
-        run_sort(run);
-        run_compose(run);
+        combining_marks_sort(run);
+        combining_marks_compose(run);
     }
     for (uint32_t i = 0; i < run->count; i++)
         gm_buf_append(run->out, text, gm_utf8_write(text, run->codes[i] & 0xffffff));
@@ -256,11 +257,11 @@ void gm_text_nfc(struct gm_bytes text, struct gm_buf *out)
             parts[0] = code;
         uint32_t order = combining_class(parts[0]);
         if ((order == 0 && !composes_with_previous(parts[0])) || run.count >= RUN_MAX)
-            run_end(&run);
+            combining_run_flush(&run);
         for (uint32_t i = 0; i < count; i++)
             run.codes[run.count++] = combining_class(parts[i]) << 24 | parts[i];
     }
-    run_end(&run);
+    combining_run_flush(&run);
 }
 
 bool gm_char_is_printable(uint32_t code)

@@ -20,8 +20,8 @@ uint64_t gm_tlog_approvals_missing(const struct gm_terms *held, const struct gm_
     return there < held->needed ? held->needed - there : 0;
 }
 
-enum gm_status gm_tlog_assent_add(struct gm_tlog_assent *assent, struct gm_bytes token,
-                                  struct gm_error *err)
+enum gm_status gm_tlog_terms_approval_add(struct gm_tlog_assent *assent, struct gm_bytes token,
+                                          struct gm_error *err)
 {
     struct gm_terms_token said;
     GM_TRY(gm_terms_token_open(&said, token, err));

@@ -16,8 +16,8 @@ struct gm_tlog_assent {
 
 /* Processes the log's next terms token, which is either an operator's approval or an announcement
    of new terms. Returns GM_UNTRUSTED if too few operators have signed an announcement. */
-enum gm_status gm_tlog_assent_add(struct gm_tlog_assent *assent, struct gm_bytes token,
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_tlog_terms_approval_add(struct gm_tlog_assent *assent, struct gm_bytes token,
+                                          struct gm_error *err) GM_MUST_USE;
 /* Returns how many more of the operators named in the current terms `held` must sign `next`. */
 uint64_t gm_tlog_approvals_missing(const struct gm_terms *held, const struct gm_terms *next,
                                    const struct gm_terms_token *signed_by, size_t count);

@@ -93,14 +93,14 @@ static enum gm_status rows_add(struct gm_tlog_books *books, const struct gm_leaf
     return GM_OK;
 }
 
-enum gm_status gm_tlog_books_add(struct gm_tlog_books *books, const struct gm_leaf *leaf,
-                                 struct gm_error *err)
+enum gm_status gm_tlog_books_leaf_apply(struct gm_tlog_books *books, const struct gm_leaf *leaf,
+                                        struct gm_error *err)
 {
     char day[GM_TEXT_SIZE_CHARS], amount[GM_TEXT_SIZE_CHARS];
     books->entries += leaf->kind == GM_LEAF_ENTRY;
     struct gm_payout_token payout;
     if (leaf->kind == GM_LEAF_TERMS)
-        GM_TRY(gm_tlog_assent_add(&books->assent, leaf->token, err));
+        GM_TRY(gm_tlog_terms_approval_add(&books->assent, leaf->token, err));
     if (leaf->kind == GM_LEAF_PAYOUT)
         GM_TRY(gm_payout_token_open(&payout, leaf->token, err));
     if (leaf->kind != GM_LEAF_DAY)

@@ -33,8 +33,8 @@ struct gm_tlog_books {
 
 /* Applies the log's next leaf. Returns GM_UNTRUSTED, naming the rule, if the leaf breaks one;
    `books` is then unusable. */
-enum gm_status gm_tlog_books_add(struct gm_tlog_books *books, const struct gm_leaf *leaf,
-                                 struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_tlog_books_leaf_apply(struct gm_tlog_books *books, const struct gm_leaf *leaf,
+                                        struct gm_error *err) GM_MUST_USE;
 int64_t gm_tlog_books_balance(const struct gm_tlog_books *books, const struct gm_account *account);
 void gm_tlog_books_fini(struct gm_tlog_books *books);
 

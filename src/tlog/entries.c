@@ -12,8 +12,8 @@ struct reading {
     const char *path;
 };
 
-static enum gm_status token_take(void *ctx, const char *file, struct gm_bytes token,
-                                 struct gm_error *err)
+static enum gm_status token_hash_append(void *ctx, const char *file, struct gm_bytes token,
+                                        struct gm_error *err)
 {
     const struct reading *reading = ctx;
     struct gm_tlog_entries *entries = reading->entries;
@@ -30,7 +30,7 @@ static enum gm_status token_take(void *ctx, const char *file, struct gm_bytes to
     return GM_OK;
 }
 
-static int held_compare(const void *a, const void *b)
+static int entry_hash_compare(const void *a, const void *b)
 {
     return gm_hash_compare(&((const struct gm_tlog_held *)a)->entry,
                            &((const struct gm_tlog_held *)b)->entry);
@@ -40,13 +40,13 @@ static enum gm_status path_read(struct reading *reading, struct gm_error *err)
 {
     struct gm_buf token;
     if (gm_path_is_folder(reading->path))
-        return gm_token_folder_read(reading->path, token_take, reading, err);
+        return gm_token_folder_read(reading->path, token_hash_append, reading, err);
     gm_buf_init(&token, GM_TOKEN_BYTES_MAX);
     enum gm_status status = gm_file_read(reading->path, &token, err);
     if (status == GM_LIMIT)
         status = gm_error_set(err, GM_INVALID, "%s: too long for a token", reading->path);
     if (status == GM_OK)
-        status = token_take(reading, reading->path, gm_buf_view(&token), err);
+        status = token_hash_append(reading, reading->path, gm_buf_view(&token), err);
     gm_buf_fini(&token);
     return status;
 }
@@ -59,9 +59,9 @@ enum gm_status gm_tlog_entries_read(struct gm_tlog_entries *entries, const char 
         GM_TRY(path_read(&(struct reading){entries, paths[i]}, err));
     if (entries->count == 0)
         return gm_error_set(err, GM_USAGE, "--entries: there are no tokens");
-    qsort(entries->list, entries->count, sizeof *entries->list, held_compare);
+    qsort(entries->list, entries->count, sizeof *entries->list, entry_hash_compare);
     for (size_t i = 1; i < entries->count; i++) { /* Removes duplicate tokens. */
-        if (held_compare(&entries->list[kept], &entries->list[i]) != 0)
+        if (entry_hash_compare(&entries->list[kept], &entries->list[i]) != 0)
             entries->list[++kept] = entries->list[i];
     }
     entries->count = kept + 1;
@@ -74,12 +74,12 @@ void gm_tlog_entries_fini(struct gm_tlog_entries *entries)
     *entries = (struct gm_tlog_entries){.list = NULL};
 }
 
-bool gm_tlog_entries_find(struct gm_tlog_entries *entries, const struct gm_hash *entry)
+bool gm_tlog_entries_mark_found(struct gm_tlog_entries *entries, const struct gm_hash *entry)
 {
     const struct gm_tlog_held wanted = {.entry = *entry};
     struct gm_tlog_held *found =
         entries->count > 0
-            ? bsearch(&wanted, entries->list, entries->count, sizeof wanted, held_compare)
+            ? bsearch(&wanted, entries->list, entries->count, sizeof wanted, entry_hash_compare)
             : NULL;
     if (found != NULL)
         found->found = true;

@@ -25,7 +25,7 @@ enum gm_status gm_tlog_entries_read(struct gm_tlog_entries *entries, const char 
 void gm_tlog_entries_fini(struct gm_tlog_entries *entries);
 
 /* Returns whether this entry of the log is among the user's tokens, and if so marks it as found. */
-bool gm_tlog_entries_find(struct gm_tlog_entries *entries, const struct gm_hash *entry);
+bool gm_tlog_entries_mark_found(struct gm_tlog_entries *entries, const struct gm_hash *entry);
 /* Returns GM_UNTRUSTED, naming one of them, if any of the user's tokens was not found in the
    log. */
 enum gm_status gm_tlog_entries_inclusion_check(const struct gm_tlog_entries *entries,

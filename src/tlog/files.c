@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "http/get.h"
 
-char *gm_tlog_path(char out[GM_TLOG_PATH_SIZE], int level, uint64_t index, unsigned width)
+char *gm_tlog_tile_path(char out[GM_TLOG_PATH_SIZE], int level, uint64_t index, unsigned width)
 {
     uint64_t thousands = 1;
     int at = level == GM_TLOG_ENTRIES ? snprintf(out, GM_TLOG_PATH_SIZE, "tile/entries/")
@@ -95,11 +95,11 @@ static enum gm_status tile_file_read(const char *folder, int level, uint64_t ind
 {
     file->count = width;
     enum gm_status status =
-        gm_tlog_file_read(folder, gm_tlog_path(file->name, level, index, width), out, err);
+        gm_tlog_file_read(folder, gm_tlog_tile_path(file->name, level, index, width), out, err);
     if (status != GM_NOT_FOUND || width == GM_MERKLE_TILE)
         return status;
     struct tile_file full = {.count = GM_MERKLE_TILE};
-    if (gm_tlog_file_read(folder, gm_tlog_path(full.name, level, index, GM_MERKLE_TILE), out,
+    if (gm_tlog_file_read(folder, gm_tlog_tile_path(full.name, level, index, GM_MERKLE_TILE), out,
                           NULL) != GM_OK)
         return status;
     *file = full;

@@ -16,7 +16,7 @@ enum { GM_TLOG_PATH_SIZE = 64, GM_TLOG_ENTRIES = -1, GM_TLOG_NOTE_BYTES_MAX = 65
 
 /* Writes a tile's path, such as "tile/0/x001/x234/067.p/17". `level` may be GM_TLOG_ENTRIES, and
    `width` is 1 to 256. */
-char *gm_tlog_path(char out[GM_TLOG_PATH_SIZE], int level, uint64_t index, unsigned width);
+char *gm_tlog_tile_path(char out[GM_TLOG_PATH_SIZE], int level, uint64_t index, unsigned width);
 
 /* Appends the contents of the file `name`. Returns GM_INVALID if it is too long for the buffer. */
 enum gm_status gm_tlog_file_read(const char *folder, const char *name, struct gm_buf *out,

@@ -21,7 +21,7 @@ void gm_leaf_put_entry(struct gm_buf *out, const struct gm_hash *entry)
     gm_cbor_put_bytes(out, entry->bytes, GM_HASH_SIZE);
 }
 
-static void token_put(struct gm_buf *out, enum gm_leaf_kind kind, struct gm_bytes token)
+static void token_leaf_put(struct gm_buf *out, enum gm_leaf_kind kind, struct gm_bytes token)
 {
     gm_cbor_put_array(out, 2);
     gm_cbor_put_u64(out, kind);
@@ -30,17 +30,17 @@ static void token_put(struct gm_buf *out, enum gm_leaf_kind kind, struct gm_byte
 
 void gm_leaf_put_terms(struct gm_buf *out, struct gm_bytes token)
 {
-    token_put(out, GM_LEAF_TERMS, token);
+    token_leaf_put(out, GM_LEAF_TERMS, token);
 }
 
 void gm_leaf_put_payout(struct gm_buf *out, struct gm_bytes token)
 {
-    token_put(out, GM_LEAF_PAYOUT, token);
+    token_leaf_put(out, GM_LEAF_PAYOUT, token);
 }
 
 void gm_leaf_put_other_checkpoint(struct gm_buf *out, struct gm_bytes text)
 {
-    token_put(out, GM_LEAF_OTHER, text);
+    token_leaf_put(out, GM_LEAF_OTHER, text);
 }
 
 static size_t row_slot_count(const struct gm_tlog_row *row)
@@ -50,7 +50,7 @@ static size_t row_slot_count(const struct gm_tlog_row *row)
 
 /* Returns the index of the first row that no longer fits into a leaf that begins with row
    `first`. */
-static size_t part_end(const struct gm_tlog_row *rows, size_t row_count, size_t first)
+static size_t leaf_rows_end(const struct gm_tlog_row *rows, size_t row_count, size_t first)
 {
     size_t room = 0;
     while (first < row_count && room + row_slot_count(&rows[first]) <= GM_LEAF_ROWS_MAX)
@@ -61,7 +61,7 @@ static size_t part_end(const struct gm_tlog_row *rows, size_t row_count, size_t 
 size_t gm_leaf_day_part_count(const struct gm_tlog_row *rows, size_t row_count)
 {
     size_t parts = 0;
-    for (size_t at = 0; at < row_count; at = part_end(rows, row_count, at))
+    for (size_t at = 0; at < row_count; at = leaf_rows_end(rows, row_count, at))
         parts++;
     return parts;
 }
@@ -71,8 +71,8 @@ void gm_leaf_put_day(struct gm_buf *out, uint64_t day, const struct gm_tlog_row 
 {
     size_t first = 0;
     for (size_t i = 0; i < part; i++)
-        first = part_end(rows, row_count, first);
-    const size_t end = part_end(rows, row_count, first);
+        first = leaf_rows_end(rows, row_count, first);
+    const size_t end = leaf_rows_end(rows, row_count, first);
     assert(first < end);
     gm_cbor_put_array(out, 5);
     gm_cbor_put_u64(out, GM_LEAF_DAY);

@@ -5,8 +5,8 @@
 
 #include "tlog/files.h"
 
-enum gm_status gm_tlog_others_add(struct gm_tlog_others *others, const char *folder,
-                                  struct gm_error *err)
+enum gm_status gm_tlog_other_log_add(struct gm_tlog_others *others, const char *folder,
+                                     struct gm_error *err)
 {
     struct gm_buf note;
     if (others->count == GM_TLOG_OTHERS_MAX)
@@ -22,8 +22,8 @@ enum gm_status gm_tlog_others_add(struct gm_tlog_others *others, const char *fol
     return status;
 }
 
-enum gm_status gm_tlog_others_check(struct gm_tlog_others *others, struct gm_bytes text,
-                                    struct gm_error *err)
+enum gm_status gm_tlog_other_checkpoint_check(struct gm_tlog_others *others, struct gm_bytes text,
+                                              struct gm_error *err)
 {
     struct gm_checkpoint then;
     struct gm_hash root;

@@ -20,11 +20,11 @@ struct gm_tlog_others {
 
 /* Adds the log whose public files are in `folder`. The string is not copied, and must stay
    valid. */
-enum gm_status gm_tlog_others_add(struct gm_tlog_others *others, const char *folder,
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_tlog_other_log_add(struct gm_tlog_others *others, const char *folder,
+                                     struct gm_error *err) GM_MUST_USE;
 /* Checks another log's checkpoint, as recorded in a leaf of this log. Returns GM_UNTRUSTED if that
    log is among `others` and its history no longer matches. */
-enum gm_status gm_tlog_others_check(struct gm_tlog_others *others, struct gm_bytes text,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_tlog_other_checkpoint_check(struct gm_tlog_others *others, struct gm_bytes text,
+                                              struct gm_error *err) GM_MUST_USE;
 
 #endif

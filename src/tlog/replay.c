@@ -50,12 +50,12 @@ static enum gm_status leaf_replay(void *ctx, uint64_t index, struct gm_bytes byt
     struct gm_tlog_day *day = &replay->days[replay->day_count - 1];
     enum gm_status status = gm_leaf_read(leaf, bytes, err);
     if (status == GM_OK)
-        status = gm_tlog_books_add(&replay->books, leaf, err);
+        status = gm_tlog_books_leaf_apply(&replay->books, leaf, err);
     if (status == GM_OK && leaf->kind == GM_LEAF_OTHER)
-        status = gm_tlog_others_check(&replay->others, leaf->token, err);
+        status = gm_tlog_other_checkpoint_check(&replay->others, leaf->token, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "%s: leaf %" PRIu64, replay->folder, index);
-    if (leaf->kind == GM_LEAF_ENTRY && gm_tlog_entries_find(&replay->entries, &leaf->entry)) {
+    if (leaf->kind == GM_LEAF_ENTRY && gm_tlog_entries_mark_found(&replay->entries, &leaf->entry)) {
         day->held++;
         gm_tlog_chain_add(&day->chain, &leaf->entry);
     }

@@ -67,8 +67,8 @@ static enum gm_status scan_result_check(const struct scan *scan,
     if (scan->differs && (is_signed || scan->level == 0))
         return gm_error_set(err, GM_UNTRUSTED, "%s/%s: %s %u in it is not what the log signed",
                             scan->folder,
-                            gm_tlog_path(name, is_signed ? (int)scan->level : GM_TLOG_ENTRIES,
-                                         scan->index, scan->width),
+                            gm_tlog_tile_path(name, is_signed ? (int)scan->level : GM_TLOG_ENTRIES,
+                                              scan->index, scan->width),
                             is_signed ? "hash" : "leaf", scan->at + 1);
     if (!is_signed)
         return gm_error_set(err, GM_UNTRUSTED,

@@ -59,7 +59,7 @@ static enum gm_status history_rewritten_error(const struct gm_witness *witness,
                         witness->log, witness->before.size, witness->when, witness->state);
 }
 
-static enum gm_status growth_check(const struct gm_witness *witness, struct gm_error *err)
+static enum gm_status append_only_check(const struct gm_witness *witness, struct gm_error *err)
 {
     const struct gm_checkpoint *now = &witness->now, *before = &witness->before;
     struct gm_hash old_root;
@@ -88,7 +88,7 @@ enum gm_status gm_witness_check(struct gm_witness *witness, const char *log,
     witness->note.size_bytes = 0;
     GM_TRY(last_signed_read(witness, err));
     GM_TRY(gm_tlog_checkpoint_read(log, vkey, &witness->note, &witness->now, err));
-    GM_TRY(growth_check(witness, err));
+    GM_TRY(append_only_check(witness, err));
     witness->checked = true;
     *grown = witness->now.size != witness->before.size;
     return GM_OK;

@@ -36,20 +36,20 @@ static enum gm_status file_put(const struct gm_tlog_writer *writer, const char *
     return status;
 }
 
-static enum gm_status tile_put(const struct gm_tlog_writer *writer, unsigned level, uint64_t index,
-                               unsigned width, struct gm_error *err)
+static enum gm_status tile_write(const struct gm_tlog_writer *writer, unsigned level,
+                                 uint64_t index, unsigned width, struct gm_error *err)
 {
     char name[GM_TLOG_PATH_SIZE];
     const struct gm_hash *tile = writer->tree.tiles[level];
     if (level == 0)
-        GM_TRY(file_put(writer, gm_tlog_path(name, GM_TLOG_ENTRIES, index, width),
+        GM_TRY(file_put(writer, gm_tlog_tile_path(name, GM_TLOG_ENTRIES, index, width),
                         gm_buf_view(&writer->bundle), err));
-    return file_put(writer, gm_tlog_path(name, (int)level, index, width),
+    return file_put(writer, gm_tlog_tile_path(name, (int)level, index, width),
                     (struct gm_bytes){tile->bytes, width * sizeof *tile}, err);
 }
 
-static enum gm_status checkpoint_put(const struct gm_tlog_writer *writer, uint64_t unix_s,
-                                     struct gm_error *err)
+static enum gm_status checkpoint_write(const struct gm_tlog_writer *writer, uint64_t unix_s,
+                                       struct gm_error *err)
 {
     const struct gm_checkpoint checkpoint = {writer->tree.size, gm_merkle_tree_root(&writer->tree),
                                              unix_s};
@@ -66,7 +66,8 @@ static enum gm_status checkpoint_put(const struct gm_tlog_writer *writer, uint64
 /* ---- opening ---- */
 
 /* Saves the key atomically, since gm_key_save leaves half a file if the process is killed. */
-static enum gm_status key_put(const struct gm_key *key, const char *path, struct gm_error *err)
+static enum gm_status key_save_atomically(const struct gm_key *key, const char *path,
+                                          struct gm_error *err)
 {
     const size_t size = strlen(path) + sizeof ".new";
     char *draft = gm_mem_new(size, 1);
@@ -97,8 +98,8 @@ static enum gm_status log_begin(struct gm_tlog_writer *writer, const char *key_p
     GM_TRY(gm_key_generate(&writer->key, err));
     gm_vkey_make_named(&writer->vkey, GM_VKEY_LOG, &writer->key.public_key);
     GM_TRY(gm_tlog_vkey_write(writer->folder, &writer->vkey, err));
-    GM_TRY(checkpoint_put(writer, 0, err));
-    return key_put(&writer->key, key_path, err);
+    GM_TRY(checkpoint_write(writer, 0, err));
+    return key_save_atomically(&writer->key, key_path, err);
 }
 
 /* Reloads the leaves that follow the last full tile, and recomputes their hashes. */
@@ -202,17 +203,17 @@ void gm_tlog_writer_add(struct gm_tlog_writer *writer, struct gm_bytes leaf)
     if (writer->bundle.status != GM_OK)
         (void)gm_error_set(&writer->failed, GM_NO_MEMORY, "not enough memory for the log");
     for (unsigned level = 0; level < full && writer->failed.status == GM_OK; level++)
-        (void)tile_put(writer, level, gm_merkle_last_tile_index(index, level), GM_MERKLE_TILE,
-                       &writer->failed);
+        (void)tile_write(writer, level, gm_merkle_last_tile_index(index, level), GM_MERKLE_TILE,
+                         &writer->failed);
     if (full > 0)
         writer->bundle.size_bytes = 0;
 }
 
 /* Removes a tile's partial files, once a published checkpoint relies on the full tile. */
-static void partial_remove(const struct gm_tlog_writer *writer, int level, uint64_t index)
+static void partial_tiles_remove(const struct gm_tlog_writer *writer, int level, uint64_t index)
 {
     char name[GM_TLOG_PATH_SIZE];
-    char *file = gm_path_join(writer->folder, gm_tlog_path(name, level, index, 1));
+    char *file = gm_path_join(writer->folder, gm_tlog_tile_path(name, level, index, 1));
     char *path = file != NULL ? gm_path_folder(file) : NULL;
     gm_mem_free(file);
     if (path != NULL)
@@ -226,18 +227,18 @@ static enum gm_status publish(struct gm_tlog_writer *writer, uint64_t unix_s, st
     for (unsigned level = 0; level < GM_MERKLE_LEVELS; level++) {
         unsigned width = gm_merkle_last_tile_width(size, level);
         if (width > 0 && old >> 8 * level != size >> 8 * level)
-            GM_TRY(tile_put(writer, level, gm_merkle_last_tile_index(size, level), width, err));
+            GM_TRY(tile_write(writer, level, gm_merkle_last_tile_index(size, level), width, err));
     }
-    GM_TRY(checkpoint_put(writer, unix_s, err));
+    GM_TRY(checkpoint_write(writer, unix_s, err));
     writer->published = size;
     for (unsigned level = 0; level < GM_MERKLE_LEVELS; level++) {
         uint64_t index = gm_merkle_last_tile_index(old, level);
         if (gm_merkle_last_tile_width(old, level) == 0 ||
             index == gm_merkle_last_tile_index(size, level))
             continue;
-        partial_remove(writer, (int)level, index);
+        partial_tiles_remove(writer, (int)level, index);
         if (level == 0)
-            partial_remove(writer, GM_TLOG_ENTRIES, index);
+            partial_tiles_remove(writer, GM_TLOG_ENTRIES, index);
     }
     return GM_OK;
 }

@@ -55,7 +55,7 @@ struct gm_memory_request gm_memory_request_make(const struct gm_recipe *recipe,
 
 /* ---- sums ---- */
 
-static uint64_t left_bytes(const struct planning *p, uint64_t taken_bytes)
+static uint64_t memory_left_bytes(const struct planning *p, uint64_t taken_bytes)
 {
     return p->request->limit_bytes - gm_u64_min(p->request->limit_bytes, taken_bytes);
 }
@@ -134,7 +134,7 @@ static uint64_t graph_bytes(const struct planning *p)
 
 /* Returns whether the gradient, reduction and update programs can all stay prepared on the device,
    together with the whole tensor pool. */
-static bool is_steady(const struct planning *p)
+static bool can_keep_programs_loaded(const struct planning *p)
 {
     uint64_t workspace_bytes = 0;
     for (uint32_t run = 0; run < p->runs.count; run++) {
@@ -174,7 +174,7 @@ static enum gm_status model_plan(struct planning *p, uint32_t run, enum layout l
                                     ? p->pool_bytes + overhead_bytes(p) - unshared_bytes(p, run)
                                     : of->held_bytes;
     const struct gm_plan_limits limits = {
-        .device_bytes = layout == LEAST ? 0 : left_bytes(p, held_bytes - of->own_bytes),
+        .device_bytes = layout == LEAST ? 0 : memory_left_bytes(p, held_bytes - of->own_bytes),
         .host_bytes = layout == WITH_GRAPHS ? 0 : p->request->host_bytes,
         .offloaded_bytes = offloaded_bytes};
     return run_plan(p, run, limits, err);
@@ -206,7 +206,7 @@ static enum gm_status models_plan(struct planning *p, enum layout layout, struct
 
 /* Returns the size of the frozen weights that text generation needs on the device. Only embedding
    tables may stay in host memory. */
-static uint64_t sampled_weights_bytes(const struct planning *p)
+static uint64_t decoding_weights_bytes(const struct planning *p)
 {
     const struct gm_program *gradient = p->request->programs->gradient;
     uint64_t offloaded_bytes = p->memory[GM_BUDGET_GRADIENT].offloaded_bytes,
@@ -236,14 +236,14 @@ static enum gm_status decoding_plan(struct planning *p, enum layout layout, stru
         .keys = keys,
         .cache_rows = (uint32_t)gm_u64_min((uint64_t)rows * keys, UINT32_MAX)};
     struct gm_decode_shape *shape = &p->out->decoding;
-    const uint64_t beside_bytes = left_bytes(p, resident_bytes(p) + p->pool_bytes +
-                                                    overhead_bytes(p) - p->decoding.other_bytes);
+    const uint64_t beside_bytes = memory_left_bytes(
+        p, resident_bytes(p) + p->pool_bytes + overhead_bytes(p) - p->decoding.other_bytes);
     const uint64_t alone_bytes =
         layout == LEAST
             ? 0
-            : left_bytes(p, p->runs.frozen_bytes + p->runs.sampling_bytes + p->graph_bytes);
+            : memory_left_bytes(p, p->runs.frozen_bytes + p->runs.sampling_bytes + p->graph_bytes);
     *shape = wanted;
-    if (layout < IN_TURNS && sampled_weights_bytes(p) == resident_bytes(p)) {
+    if (layout < IN_TURNS && decoding_weights_bytes(p) == resident_bytes(p)) {
         GM_TRY(gm_decode_shape_fit_memory(request->device, request->sampled, beside_bytes, shape,
                                           &p->decoding, err));
         if (p->decoding.workspace_bytes + p->decoding.other_bytes <= beside_bytes &&
@@ -276,7 +276,7 @@ static enum gm_status layout_plan(struct planning *p, enum layout layout, bool *
             return GM_OK;
         if (p->request->sampled != NULL)
             GM_TRY(decoding_plan(p, layout, err));
-        *holds = layout >= IN_TURNS || is_steady(p);
+        *holds = layout >= IN_TURNS || can_keep_programs_loaded(p);
         if (overhead_bytes(p) <= before_bytes)
             break;
     }
@@ -285,8 +285,8 @@ static enum gm_status layout_plan(struct planning *p, enum layout layout, bool *
 
 /* ---- the plan's sizes ---- */
 
-static void peak_raise(struct gm_local_memory *out, uint64_t tensor_bytes, uint64_t arena_bytes,
-                       uint64_t other_bytes)
+static void peak_memory_update(struct gm_local_memory *out, uint64_t tensor_bytes,
+                               uint64_t arena_bytes, uint64_t other_bytes)
 {
     if (tensor_bytes + arena_bytes + other_bytes <= out->peak_bytes)
         return;
@@ -319,19 +319,19 @@ static void required_memory_find(const struct planning *p)
         const struct gm_exec_memory *memory = &p->memory[run];
         if (of->program == NULL)
             continue;
-        peak_raise(out, of->held_bytes + weights_bytes(p, run), memory->workspace_bytes,
-                   unshared_bytes(p, run));
+        peak_memory_update(out, of->held_bytes + weights_bytes(p, run), memory->workspace_bytes,
+                           unshared_bytes(p, run));
         out->frozen_stay &=
             memory->host_bytes == 0 &&
-            p->runs.frozen_bytes <=
-                left_bytes(p, of->held_bytes + memory->workspace_bytes + unshared_bytes(p, run));
+            p->runs.frozen_bytes <= memory_left_bytes(p, of->held_bytes + memory->workspace_bytes +
+                                                             unshared_bytes(p, run));
         out->host_bytes = gm_u64_max(out->host_bytes, memory->host_bytes);
         out->buffer_bytes = gm_u64_max(out->buffer_bytes, buffer_bytes(of->program, memory));
         out->step_flops += of->task_count * gm_program_operations(of->program);
         out->recompute_flops += of->task_count * memory->recompute_flops;
     }
     if (p->request->sampled != NULL)
-        peak_raise(
+        peak_memory_update(
             out, p->runs.sampling_bytes + (out->steady ? resident_bytes(p) : p->runs.frozen_bytes),
             p->decoding.workspace_bytes, p->decoding.other_bytes);
     out->decoding_bytes = p->decoding.workspace_bytes + p->decoding.other_bytes;
@@ -350,9 +350,9 @@ static void peak_find(const struct planning *p)
         tensor_bytes = gm_u64_max(tensor_bytes, p->runs.list[run].held_bytes);
         arena_bytes = gm_u64_max(arena_bytes, p->memory[run].workspace_bytes);
     }
-    tensor_bytes = gm_u64_min(tensor_bytes + resident_bytes(p), left_bytes(p, arena_bytes));
-    peak_raise(p->out, tensor_bytes, arena_bytes,
-               gm_u64_min(other_bytes, left_bytes(p, tensor_bytes + arena_bytes)));
+    tensor_bytes = gm_u64_min(tensor_bytes + resident_bytes(p), memory_left_bytes(p, arena_bytes));
+    peak_memory_update(p->out, tensor_bytes, arena_bytes,
+                       gm_u64_min(other_bytes, memory_left_bytes(p, tensor_bytes + arena_bytes)));
 }
 
 /* ---- the job ---- */
@@ -428,8 +428,8 @@ enum gm_status gm_job_memory_plan(const struct gm_memory_request *request,
                                                      : GM_OK;
 }
 
-enum gm_status gm_job_memory_least(const struct gm_memory_request *request,
-                                   struct gm_local_memory *out, struct gm_error *err)
+enum gm_status gm_job_memory_minimum_plan(const struct gm_memory_request *request,
+                                          struct gm_local_memory *out, struct gm_error *err)
 {
     return job_plan(request, LEAST, can_offload_outer_state(request), out, err);
 }

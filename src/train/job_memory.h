@@ -69,7 +69,8 @@ struct gm_local_memory {
 enum gm_status gm_job_memory_plan(const struct gm_memory_request *request,
                                   struct gm_local_memory *out, struct gm_error *err) GM_MUST_USE;
 /* Finds the lowest limit in which the job runs. */
-enum gm_status gm_job_memory_least(const struct gm_memory_request *request,
-                                   struct gm_local_memory *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_job_memory_minimum_plan(const struct gm_memory_request *request,
+                                          struct gm_local_memory *out,
+                                          struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -23,8 +23,8 @@ static struct gm_job_run job_run_make(const struct gm_program *program, enum gm_
                                .held_bytes = bytes + beside_bytes};
 }
 
-static void state_run_add(struct gm_job_runs *runs, const struct gm_program *program,
-                          uint64_t beside_bytes, bool rare)
+static void exact_program_run_add(struct gm_job_runs *runs, const struct gm_program *program,
+                                  uint64_t beside_bytes, bool rare)
 {
     assert(runs->count < GM_JOB_RUNS_MAX);
     runs->list[runs->count] = job_run_make(program, GM_PROFILE_EXACT, beside_bytes);
@@ -33,11 +33,11 @@ static void state_run_add(struct gm_job_runs *runs, const struct gm_program *pro
 
 /* Adds the optimizer's update to the list. Except in a worker's segments, the update writes most of
    its outputs over its inputs. */
-static enum gm_status update_add(const struct gm_memory_request *request, struct gm_job_runs *runs,
-                                 const struct gm_program *program, uint64_t beside_bytes, bool rare,
-                                 struct gm_error *err)
+static enum gm_status optimizer_run_add(const struct gm_memory_request *request,
+                                        struct gm_job_runs *runs, const struct gm_program *program,
+                                        uint64_t beside_bytes, bool rare, struct gm_error *err)
 {
-    state_run_add(runs, program, beside_bytes, rare);
+    exact_program_run_add(runs, program, beside_bytes, rare);
     if (request->role == GM_MEMORY_SEGMENTS)
         return GM_OK;
     uint32_t *over = gm_mem_new(program->output_count, sizeof *over);
@@ -53,12 +53,13 @@ static enum gm_status update_add(const struct gm_memory_request *request, struct
 
 /* Adds the programs of a step, or of a DiLoCo inner step, during which `held_bytes` of other
    tensors stay on the device. */
-static enum gm_status step_add(const struct gm_memory_request *request, struct gm_job_runs *runs,
-                               uint64_t held_bytes, struct gm_error *err)
+static enum gm_status step_programs_add(const struct gm_memory_request *request,
+                                        struct gm_job_runs *runs, uint64_t held_bytes,
+                                        struct gm_error *err)
 {
     const struct gm_recipe *job = request->recipe, recipe = gm_diloco_inner(job);
     const struct gm_recipe_programs programs = gm_diloco_inner_programs(request->programs);
-    const struct gm_results_waiting waiting = gm_results_waiting(&recipe);
+    const struct gm_results_waiting waiting = gm_job_waiting_results_max(&recipe);
     const uint64_t state_bytes =
         held_bytes + gm_program_outputs_bytes(programs.update, 0, recipe.state_count);
     const uint64_t rest_bytes = state_bytes - runs->params_bytes;
@@ -80,29 +81,31 @@ static enum gm_status step_add(const struct gm_memory_request *request, struct g
     if (!updates)
         return GM_OK;
     for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
-        state_run_add(
+        exact_program_run_add(
             runs, programs.reduce[k],
             gm_step_resident_bytes(&waiting, GM_TASK_REDUCE, k, state_bytes, result_bytes), false);
     if (gm_diloco_is_outer(job)) {
-        state_run_add(runs, programs.diloco[GM_DILOCO_INIT], held_bytes, true);
-        state_run_add(runs, programs.diloco[GM_DILOCO_PACK], rest_bytes - runs->params_bytes, true);
+        exact_program_run_add(runs, programs.diloco[GM_DILOCO_INIT], held_bytes, true);
+        exact_program_run_add(runs, programs.diloco[GM_DILOCO_PACK],
+                              rest_bytes - runs->params_bytes, true);
     } else {
-        state_run_add(runs, programs.diloco[GM_DILOCO_PACK], state_bytes, true);
+        exact_program_run_add(runs, programs.diloco[GM_DILOCO_PACK], state_bytes, true);
     }
-    return update_add(request, runs, programs.update, held_bytes, false, err);
+    return optimizer_run_add(request, runs, programs.update, held_bytes, false, err);
 }
 
 /* Adds the programs of a DiLoCo round. The round's initial weights stay on the device while a
    replica trains. The main device also holds the results of the earlier replicas, and `rest_bytes`
    of the outer state. */
-static enum gm_status round_add(const struct gm_memory_request *request, struct gm_job_runs *runs,
-                                uint64_t rest_bytes, struct gm_error *err)
+static enum gm_status round_programs_add(const struct gm_memory_request *request,
+                                         struct gm_job_runs *runs, uint64_t rest_bytes,
+                                         struct gm_error *err)
 {
     if (request->role == GM_MEMORY_SHARDS)
-        return step_add(request, runs, runs->params_bytes, err);
+        return step_programs_add(request, runs, runs->params_bytes, err);
     const uint64_t results_bytes = (request->recipe->shard_count - 1) * runs->result_bytes;
-    GM_TRY(step_add(request, runs, runs->params_bytes + results_bytes + rest_bytes, err));
-    return update_add(request, runs, request->programs->update, 0, true, err);
+    GM_TRY(step_programs_add(request, runs, runs->params_bytes + results_bytes + rest_bytes, err));
+    return optimizer_run_add(request, runs, request->programs->update, 0, true, err);
 }
 
 enum gm_status gm_job_runs_list(const struct gm_memory_request *request, bool parks,
@@ -124,15 +127,16 @@ enum gm_status gm_job_runs_list(const struct gm_memory_request *request, bool pa
         .result_bytes = gm_task_outputs_bytes(gm_graph_program(recipe, programs, gradient)),
         .sampling_bytes = two_states ? 2 * state_bytes : state_bytes};
     if (gm_diloco_is_outer(recipe))
-        GM_TRY(round_add(request, out, parks ? 0 : state_bytes - out->params_bytes, err));
+        GM_TRY(round_programs_add(request, out, parks ? 0 : state_bytes - out->params_bytes, err));
     else if (trains)
-        GM_TRY(step_add(request, out, 0, err));
+        GM_TRY(step_programs_add(request, out, 0, err));
     const bool helps = request->role == GM_MEMORY_SHARDS;
     if (!helps || gm_evaluation_task_count(recipe) > 1)
         out->list[GM_BUDGET_EVALUATE] =
             job_run_make(programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE),
                          helps ? 0 : out->sampling_bytes - out->params_bytes);
     if (request->role == GM_MEMORY_MAIN)
-        state_run_add(out, programs->init, recipe->given_count > 0 ? out->params_bytes : 0, true);
+        exact_program_run_add(out, programs->init, recipe->given_count > 0 ? out->params_bytes : 0,
+                              true);
     return GM_OK;
 }

@@ -81,7 +81,7 @@ static int host_scope_resolve(const char *host)
     return kind;
 }
 
-bool gm_address_guard_host(const char *url, char out[static GM_ADDRESS_CHARS])
+bool gm_address_guard_host_parse(const char *url, char out[static GM_ADDRESS_CHARS])
 {
     static const char name[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
     const char *host = strstr(url, "://");
@@ -102,7 +102,8 @@ bool gm_address_guard_host(const char *url, char out[static GM_ADDRESS_CHARS])
 bool gm_address_guard_allows_proxied(const char *url, bool broker_is_near)
 {
     char host[GM_ADDRESS_CHARS];
-    if (!gm_address_guard_host(url, host) || (!broker_is_near && strncmp(url, "https://", 8) != 0))
+    if (!gm_address_guard_host_parse(url, host) ||
+        (!broker_is_near && strncmp(url, "https://", 8) != 0))
         return false;
     const int kind = host_scope_resolve(host);
     return kind == 0 || (kind != LINK_ONLY && broker_is_near);

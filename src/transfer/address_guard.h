@@ -22,7 +22,7 @@ bool gm_address_guard_allows(const struct gm_ip *address, bool broker_is_near);
 bool gm_address_guard_allows_proxied(const char *url, bool broker_is_near);
 /* Extracts the host of an http or https URL, without brackets. Returns false if the URL is unusual
    enough that different parsers could find different hosts. */
-bool gm_address_guard_host(const char *url, char out[static GM_ADDRESS_CHARS]);
+bool gm_address_guard_host_parse(const char *url, char out[static GM_ADDRESS_CHARS]);
 
 /* Returns whether any broker in this comma-separated list is on this machine or its local network.
    It blocks for DNS lookups. */

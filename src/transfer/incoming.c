@@ -24,7 +24,7 @@ static bool blob_is_in_bucket(const struct gm_transfer *transfer, const struct g
 }
 
 /* Splits a blob's missing pieces into runs. While `fetch->runs` is NULL, it only counts them. */
-static void runs_add(struct fetch *fetch, const struct gm_incoming *blob)
+static void missing_ranges_add(struct fetch *fetch, const struct gm_incoming *blob)
 {
     const uint64_t most = blob_is_in_bucket(fetch->transfer, blob) ? RUN_PIECES : 1;
     uint64_t i = blob->missing(blob->ctx, 0);
@@ -38,7 +38,8 @@ static void runs_add(struct fetch *fetch, const struct gm_incoming *blob)
     }
 }
 
-static enum gm_status run_get(void *ctx, uint32_t way, uint64_t index, struct gm_error *err)
+static enum gm_status piece_range_download(void *ctx, uint32_t way, uint64_t index,
+                                           struct gm_error *err)
 {
     const struct fetch *fetch = ctx;
     const struct run *run = &fetch->runs[index];
@@ -64,14 +65,15 @@ enum gm_status gm_transfer_incoming_get(const struct gm_transfer *transfer,
 {
     struct fetch fetch = {.transfer = transfer};
     for (size_t i = 0; i < count; i++)
-        runs_add(&fetch, &blobs[i]);
+        missing_ranges_add(&fetch, &blobs[i]);
     fetch.runs = gm_mem_new(fetch.run_count, sizeof *fetch.runs);
     if (fetch.runs == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "a blob: not enough memory");
     fetch.run_count = 0;
     for (size_t i = 0; i < count; i++)
-        runs_add(&fetch, &blobs[i]);
-    const enum gm_status status = gm_transfer_each(fetch.run_count, run_get, &fetch, err);
+        missing_ranges_add(&fetch, &blobs[i]);
+    const enum gm_status status =
+        gm_transfer_each(fetch.run_count, piece_range_download, &fetch, err);
     gm_mem_free(fetch.runs);
     return status;
 }

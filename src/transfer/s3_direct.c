@@ -106,7 +106,7 @@ static void first_use_init(struct gm_s3_direct *bypass)
 }
 
 /* Returns a libcurl handle, or NULL if libcurl is missing or the bucket is in backoff. */
-static void *handle_take(struct gm_s3_direct *bypass)
+static void *curl_handle_acquire(struct gm_s3_direct *bypass)
 {
     void *handle = NULL;
     (void)pthread_mutex_lock(&bypass->lock);
@@ -132,7 +132,7 @@ static void handle_release(struct gm_s3_direct *bypass, void *handle)
 
 /* ---- downloading consecutive pieces ---- */
 
-static long info_get(const struct pour *pour, int info)
+static long curl_info_get(const struct pour *pour, int info)
 {
     long value = 0;
     (void)pour->bypass->curl.curl_easy_getinfo(pour->handle, info, &value);
@@ -141,10 +141,10 @@ static long info_get(const struct pour *pour, int info)
 
 static long http_code(const struct pour *pour)
 {
-    return info_get(pour, GM_CURL_INFO_RESPONSE_CODE);
+    return curl_info_get(pour, GM_CURL_INFO_RESPONSE_CODE);
 }
 
-static bool piece_keep(struct pour *pour)
+static bool piece_store(struct pour *pour)
 {
     const struct gm_bytes piece = {pour->room, pour->filled_bytes};
     pour->kept = pour->blob->keep(pour->blob->ctx, pour->next, piece, NULL);
@@ -179,7 +179,7 @@ static size_t body_receive(char *data, size_t one, size_t size_bytes, void *ctx)
         memcpy(pour->room + pour->filled_bytes, data + taken, some);
         pour->filled_bytes += some;
         taken += some;
-        if (some == wanted && !piece_keep(pour))
+        if (some == wanted && !piece_store(pour))
             return 0;
     }
     return taken;
@@ -244,9 +244,10 @@ static int range_request_perform(struct pour *pour)
        libcurl chose itself. */
     gm_proxy_apply(pour->proxy, curl, pour->handle);
     const int code = curl->curl_easy_perform(pour->handle);
-    gm_client_traffic_add(pour->transfer->client,
-                          (struct gm_traffic){(uint64_t)info_get(pour, GM_CURL_INFO_REQUEST_SIZE),
-                                              (uint64_t)info_get(pour, GM_CURL_INFO_HEADER_SIZE)});
+    gm_client_traffic_add(
+        pour->transfer->client,
+        (struct gm_traffic){(uint64_t)curl_info_get(pour, GM_CURL_INFO_REQUEST_SIZE),
+                            (uint64_t)curl_info_get(pour, GM_CURL_INFO_HEADER_SIZE)});
     return code;
 }
 
@@ -285,10 +286,10 @@ static int fetch_with_fallback(struct gm_s3_direct *bypass, struct pour *pour)
     const struct gm_proxy *proxy = gm_client_proxy(pour->transfer->client);
     const uint64_t first = pour->next;
     char host[GM_ADDRESS_CHARS];
-    if (!gm_address_guard_host(pour->blob->tree.url, host))
+    if (!gm_address_guard_host_parse(pour->blob->tree.url, host))
         return proxy->always && proxy->host[0] != '\0' ? CODE_FORBIDDEN
                                                        : route_fetch(bypass, pour, NULL);
-    if (!gm_proxy_serves(proxy, host))
+    if (!gm_proxy_is_used_for(proxy, host))
         return route_fetch(bypass, pour, NULL);
     if (proxy->always)
         return route_fetch(bypass, pour, proxy);
@@ -326,7 +327,7 @@ static void failure_report(const struct pour *pour, int code, uint64_t rest_ms)
     const long http = http_code(pour);
     char text[GM_ERROR_TEXT_SIZE], refusal[64];
     refusal_write(pour, refusal, sizeof refusal);
-    const long tunnel = info_get(pour, GM_CURL_INFO_CONNECT_CODE);
+    const long tunnel = curl_info_get(pour, GM_CURL_INFO_CONNECT_CODE);
     if (tunnel >= 300)
         (void)snprintf(refusal, sizeof refusal, "the proxy answers HTTP %ld", tunnel);
     const char *why = code == CODE_FORBIDDEN ? "a proxy is not asked for this address"
@@ -365,7 +366,7 @@ uint64_t gm_s3_direct_get(const struct gm_transfer *transfer, const struct gm_in
                           uint64_t first, uint64_t count)
 {
     struct gm_s3_direct *bypass = transfer->bypass;
-    void *handle = handle_take(bypass);
+    void *handle = curl_handle_acquire(bypass);
     if (handle == NULL)
         return 0;
     struct pour pour = {.bypass = bypass,

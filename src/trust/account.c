@@ -15,7 +15,7 @@ static uint64_t chain_of(const uint8_t *name)
 }
 
 /* Returns the size of the owner's id in an account's name. `name` has GM_ACCOUNT_SIZE bytes. */
-static size_t party_bytes(const uint8_t *name)
+static size_t owner_id_size_bytes(const uint8_t *name)
 {
     static const uint8_t bytes[GM_ACCOUNT_KINDS] = {
         [GM_ACCOUNT_FREE] = GM_KEY_SIZE,
@@ -32,7 +32,7 @@ struct gm_account gm_account_make(enum gm_account_kind kind, const uint8_t *id)
 {
     struct gm_account account = {{(uint8_t)kind}};
     assert(kind != GM_ACCOUNT_CHAIN);
-    const size_t size_bytes = party_bytes(account.bytes);
+    const size_t size_bytes = owner_id_size_bytes(account.bytes);
     if (size_bytes > 0)
         memcpy(account.bytes + 1, id, size_bytes);
     return account;
@@ -63,12 +63,12 @@ const uint8_t *gm_account_chain_decode(const struct gm_account *account,
 
 struct gm_bytes gm_account_name(const struct gm_account *account)
 {
-    return (struct gm_bytes){account->bytes, 1 + party_bytes(account->bytes)};
+    return (struct gm_bytes){account->bytes, 1 + owner_id_size_bytes(account->bytes)};
 }
 
-struct gm_bytes gm_account_party(const struct gm_account *account)
+struct gm_bytes gm_account_owner_id(const struct gm_account *account)
 {
-    return (struct gm_bytes){account->bytes + 1, party_bytes(account->bytes)};
+    return (struct gm_bytes){account->bytes + 1, owner_id_size_bytes(account->bytes)};
 }
 
 bool gm_account_from_name(struct gm_account *out, struct gm_bytes name)
@@ -78,7 +78,7 @@ bool gm_account_from_name(struct gm_account *out, struct gm_bytes name)
         name.data[0] >= GM_ACCOUNT_KINDS)
         return false;
     memcpy(out->bytes, name.data, name.size_bytes);
-    return name.size_bytes == 1 + party_bytes(out->bytes) &&
+    return name.size_bytes == 1 + owner_id_size_bytes(out->bytes) &&
            (out->bytes[0] != GM_ACCOUNT_CHAIN ||
             out->bytes[1] <= gm_chain_decimals_max(chain_of(out->bytes)));
 }
@@ -120,7 +120,7 @@ char *gm_account_text(char out[GM_ACCOUNT_CHARS], const struct gm_account *accou
         chain_text(out, account);
         return out;
     }
-    const struct gm_bytes party = gm_account_party(account);
+    const struct gm_bytes party = gm_account_owner_id(account);
     gm_hex_encode(hex, party.data, party.size_bytes);
     (void)snprintf(out, GM_ACCOUNT_CHARS, "%s%s%s", names[account->bytes[0]],
                    party.size_bytes > 0 ? " " : "", hex);

@@ -41,10 +41,10 @@ struct gm_account gm_account_of_chain(const struct gm_chain_contract *contract,
 /* Decodes an account from gm_account_of_chain. Returns the address, which points into `account`. */
 const uint8_t *gm_account_chain_decode(const struct gm_account *account,
                                        struct gm_chain_contract *contract);
-/* gm_account_name returns the stored form of a name, without the padding. gm_account_party returns
-   its owner's id: a key, a job, or nothing. */
+/* gm_account_name returns the stored form of a name, without the padding. gm_account_owner_id
+   returns its owner's id: a key, a job, or nothing. */
 struct gm_bytes gm_account_name(const struct gm_account *account);
-struct gm_bytes gm_account_party(const struct gm_account *account);
+struct gm_bytes gm_account_owner_id(const struct gm_account *account);
 /* Makes an account from its stored name. Returns false if the name is not valid. */
 bool gm_account_from_name(struct gm_account *out, struct gm_bytes name) GM_MUST_USE;
 /* Writes or reads an account's name as a CBOR byte string. */

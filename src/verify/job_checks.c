@@ -72,7 +72,7 @@ double gm_job_forgery_chance(const struct gm_msg_job_audit *audit, double seen)
 
 /* Returns the chance of detection in percent. It is capped at 99.9 unless it is certain, so that
    rounding cannot print 100 %. */
-static double found_percent(const struct gm_msg_job_audit *audit, double seen)
+static double detection_chance_percent(const struct gm_msg_job_audit *audit, double seen)
 {
     const double chance = gm_job_forgery_chance(audit, seen);
     return chance >= 1 ? 100 : fmin(99.9, 100 * chance);
@@ -98,10 +98,10 @@ static void forgery_chances_print(FILE *out, const struct gm_msg_job_audit *audi
         "            %.3g %% for a subtle forgery%s\n"
         "            %.3g %% if that step's whole new state is wrong\n"
         "            nothing is claimed of steps that were neither audited nor replayed\n",
-        found_percent(audit, 0),
+        detection_chance_percent(audit, 0),
         audit->segment_replayed > 0 ? ", unless the two keys collude"
                                     : ", since no second key has replayed a step",
-        found_percent(audit, 1));
+        detection_chance_percent(audit, 1));
 }
 
 /* Returns the job's finished steps. Under DiLoCo, these are the inner steps of all replicas. */

@@ -55,7 +55,7 @@ bool gm_verify_is_pulled(const char *operand)
     return pulled;
 }
 
-enum gm_status gm_verify_pull_advise(const char *operand, struct gm_error *err)
+enum gm_status gm_verify_pull_hint_append(const char *operand, struct gm_error *err)
 {
     struct gm_hub_model model;
     if (strchr(operand, '/') != NULL && gm_hub_model_read(operand, NULL, &model, NULL) == GM_OK)
@@ -64,7 +64,7 @@ enum gm_status gm_verify_pull_advise(const char *operand, struct gm_error *err)
     return GM_NOT_FOUND;
 }
 
-enum gm_status gm_verify_unfinished_refuse(const char *folder, struct gm_error *err)
+enum gm_status gm_verify_run_finished_check(const char *folder, struct gm_error *err)
 {
     if (gm_verify_has_record(folder) || gm_verify_has_model(folder))
         return GM_OK;
@@ -102,7 +102,8 @@ static const char *broker_skip_reason(const struct gm_result_check *check, const
 
 /* Asks the broker that the user has configured about the job. The untrusted record supplies only
    the job's id. */
-static enum gm_status broker_ask(struct gm_call *call, const char *job, struct gm_error *err)
+static enum gm_status broker_report_fetch(struct gm_call *call, const char *job,
+                                          struct gm_error *err)
 {
     struct gm_market_settings settings;
     struct gm_buyer buyer = {.call = call, .value = job};
@@ -117,14 +118,15 @@ static enum gm_status broker_ask(struct gm_call *call, const char *job, struct g
 
 /* Sets `doubt` if the weights may rest on a cheater's or a disputed result. If a broker is asked
    about that, *report gets its report. */
-static enum gm_status doubt_find(const struct gm_result_check *check, json_t **report,
-                                 struct gm_error *doubt, struct gm_error *err)
+static enum gm_status doubtful_weights_check(const struct gm_result_check *check, json_t **report,
+                                             struct gm_error *doubt, struct gm_error *err)
 {
     struct gm_call *call = check->call;
     const struct gm_provenance *record = &check->record;
     const char *job = json_string_value(json_object_get(record->broker, "job"));
     const bool named = gm_args_given(&call->args, "--broker") != NULL;
-    if (gm_provenance_reports(record, "doubtful") || gm_provenance_reports(record, "disputed"))
+    if (gm_provenance_has_broker_flag(record, "doubtful") ||
+        gm_provenance_has_broker_flag(record, "disputed"))
         (void)gm_error_set(doubt, GM_UNTRUSTED,
                            "the weights were doubtful or disputed when they were fetched");
     if (!named && gm_args_given(&call->args, "--key") != NULL)
@@ -137,7 +139,7 @@ static enum gm_status doubt_find(const struct gm_result_check *check, json_t **r
                     obstacle);
         return GM_OK;
     }
-    const enum gm_status status = broker_ask(call, job, err);
+    const enum gm_status status = broker_report_fetch(call, job, err);
     *report = json_incref(gradmill_context_result(call->context)->object);
     if (status == GM_UNTRUSTED && *report != NULL)
         *doubt = *err;
@@ -271,9 +273,10 @@ static enum gm_status training_check(struct gm_result_check *check, struct gm_er
 
 /* Runs the requested levels of checks. A mismatch is reported as "not reproduced", not as fraud,
    since devices can fail and new releases correct how files are read. */
-static enum gm_status levels_check(struct gm_result_check *check, struct gm_error *err)
+static enum gm_status requested_checks_run(struct gm_result_check *check, struct gm_error *err)
 {
-    GM_TRY(gm_subject_check(check->folder, check->record.files, check->call->cancelled, err));
+    GM_TRY(
+        gm_subject_files_verify(check->folder, check->record.files, check->call->cancelled, err));
     check->level = GM_LEVEL_FILES;
     const enum gm_status status =
         gm_verify_asks_for_result(&check->call->args) ? training_check(check, err) : GM_OK;
@@ -287,9 +290,9 @@ static enum gm_status result_check(struct gm_result_check *check, struct gm_erro
 {
     struct gm_error doubt = {.status = GM_OK};
     json_t *report = NULL;
-    enum gm_status status = doubt_find(check, &report, &doubt, err);
+    enum gm_status status = doubtful_weights_check(check, &report, &doubt, err);
     if (status == GM_OK)
-        status = levels_check(check, err);
+        status = requested_checks_run(check, err);
     if (status == GM_OK)
         status = gm_result_unlisted_check(check, err);
     json_t *outcome = outcome_json(check, status == GM_UNTRUSTED, report, &doubt);
@@ -308,9 +311,9 @@ static enum gm_status folder_check(struct gm_result_check *check, const char *op
         (void)gm_error_set(err, GM_NOT_FOUND,
                            "%s: no such folder; for a job at a broker, fetch its result first",
                            operand);
-        return gm_verify_pull_advise(operand, err);
+        return gm_verify_pull_hint_append(operand, err);
     }
-    GM_TRY(gm_verify_unfinished_refuse(check->folder, err));
+    GM_TRY(gm_verify_run_finished_check(check->folder, err));
     if (!gm_verify_has_record(check->folder))
         return gm_error_set(err, GM_NOT_FOUND, "%s has no %s, so nothing can be checked; %s",
                             operand, gm_provenance_file,

@@ -51,8 +51,8 @@ enum gm_status gm_result_base_choose(struct gm_result_check *check, json_t *job,
                                      struct gm_error *err) GM_MUST_USE;
 /* Adds to the error message the command that would fetch the recorded base, and returns
    `status`. */
-enum gm_status gm_result_base_advise(const struct gm_result_check *check, enum gm_status status,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_result_base_hint_append(const struct gm_result_check *check,
+                                          enum gm_status status, struct gm_error *err) GM_MUST_USE;
 /* Compares the record's files with `own`, the list of those that the verifier has produced. Returns
    GM_UNTRUSTED, and names a file that differs. */
 enum gm_status gm_result_files_compare(const struct gm_result_check *check, const json_t *own,

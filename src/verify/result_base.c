@@ -23,7 +23,7 @@ static char *pulled_folder(const char *name)
 /* Returns whether to replace the `given` name by the recorded commit. That applies to a name
    without a revision, or with the job's own, which may have moved. If the commit is missing but the
    name was pulled, the name is kept, since it may still have the same files. */
-static bool means_recorded_commit(const struct gm_result_check *check, const char *given)
+static bool should_use_pinned_commit(const struct gm_result_check *check, const char *given)
 {
     const char *recorded =
         json_string_value(json_object_get(json_object_get(check->record.job, "model"), "base"));
@@ -57,7 +57,7 @@ static enum gm_status link_make(const char *from, const char *to, const char *na
     enum gm_status status = source != NULL && link != NULL ? gm_path_resolve(source, target, err)
                                                            : gm_error_no_memory(err);
     if (status == GM_OK)
-        status = gm_path_alias(target, link, err);
+        status = gm_path_symlink_or_link(target, link, err);
     gm_mem_free(link);
     gm_mem_free(source);
     return status;
@@ -108,7 +108,7 @@ enum gm_status gm_result_base_choose(struct gm_result_check *check, json_t *job,
     const char *name = json_string_value(base);
     if (name == NULL || gm_path_is_absolute(name))
         return GM_OK;
-    check->base_pinned = means_recorded_commit(check, name);
+    check->base_pinned = should_use_pinned_commit(check, name);
     name = check->base_pinned ? check->pinned : name;
     GM_TRY(earlier_pull_restore(check, name, err));
     return json_string_set(base, check->base_links != NULL ? check->base_links : name) == 0
@@ -116,8 +116,8 @@ enum gm_status gm_result_base_choose(struct gm_result_check *check, json_t *job,
                : gm_error_no_memory(err);
 }
 
-enum gm_status gm_result_base_advise(const struct gm_result_check *check, enum gm_status status,
-                                     struct gm_error *err)
+enum gm_status gm_result_base_hint_append(const struct gm_result_check *check,
+                                          enum gm_status status, struct gm_error *err)
 {
     if (status != GM_OK && status != GM_CANCELLED && check->pinned[0] != '\0' &&
         strstr(err->text, check->pinned) == NULL)

@@ -27,7 +27,7 @@ enum { LABEL_CHARS = 512 };
 
 /* Returns the path that a command-line option gives for an input's role, or NULL if the option is
    for another role. */
-static const char *role_path(const char *role, const char *option, const char *value)
+static const char *option_path_for_role(const char *role, const char *option, const char *value)
 {
     const size_t length = strlen(role);
     if (strcmp(option + 2, role) == 0)
@@ -59,7 +59,7 @@ static const char *folder_find(const struct gm_args *args)
 {
     const char *folder = NULL;
     for (size_t i = 0; folder == NULL && i < args->repeat_count; i++)
-        folder = role_path("folder", args->repeats[i].name, args->repeats[i].value);
+        folder = option_path_for_role("folder", args->repeats[i].name, args->repeats[i].value);
     return folder;
 }
 
@@ -82,16 +82,17 @@ static json_t *member_json(const struct gm_input_role *role, const char *here, c
 
 /* Replaces the job's path for one role by the paths from the command line, and adds the number of
    options that it used to *used. */
-static enum gm_status role_bind(const struct gm_args *args, const struct gm_input_role *role,
-                                const char *here, json_t *holder, size_t *used,
-                                struct gm_error *err)
+static enum gm_status role_paths_replace(const struct gm_args *args,
+                                         const struct gm_input_role *role, const char *here,
+                                         json_t *holder, size_t *used, struct gm_error *err)
 {
     json_t *paths = json_array();
     int failed = 0;
     for (size_t i = 0; i < args->repeat_count; i++) {
         const char *option = args->repeats[i].name;
-        const char *path =
-            is_input_option(option) ? role_path(role->name, option, args->repeats[i].value) : NULL;
+        const char *path = is_input_option(option)
+                               ? option_path_for_role(role->name, option, args->repeats[i].value)
+                               : NULL;
         char *parent =
             path != NULL && strcmp(role->name, "parent") == 0 ? gm_result_locate(path) : NULL;
         path = parent != NULL ? parent : path;
@@ -130,7 +131,7 @@ static enum gm_status paths_bind(const struct gm_args *args, json_t *job, struct
         json_t *holder = gm_input_role_section(role, job);
         if (holder == NULL)
             continue;
-        GM_TRY(role_bind(args, role, here, holder, &used, err));
+        GM_TRY(role_paths_replace(args, role, here, holder, &used, err));
         gm_text_append(roles, sizeof roles, "%s%s", roles[0] != '\0' ? ", " : "", role->name);
     }
     return used == given ? GM_OK
@@ -139,7 +140,7 @@ static enum gm_status paths_bind(const struct gm_args *args, json_t *job, struct
 
 /* Builds the job's source with the verifier's paths. Its folder is set to provenance.json, a
    regular file, so a relative path that was not replaced cannot be opened. */
-static enum gm_status source_make(struct gm_result_check *check, struct gm_error *err)
+static enum gm_status job_source_make(struct gm_result_check *check, struct gm_error *err)
 {
     json_t *job = json_deep_copy(check->record.job);
     enum gm_status status =
@@ -147,7 +148,7 @@ static enum gm_status source_make(struct gm_result_check *check, struct gm_error
     if (status == GM_OK)
         status = gm_result_base_choose(check, job, err);
     else if (gm_args_given(&check->call->args, "--base") == NULL)
-        status = gm_result_base_advise(check, status, err);
+        status = gm_result_base_hint_append(check, status, err);
     check->job_text = json_dumps(job, JSON_INDENT(2));
     check->job_path = gm_path_join(check->folder, "provenance.json/job");
     json_decref(job);
@@ -173,7 +174,7 @@ static enum gm_status digests_compare(const struct gm_result_check *check, const
     if (job->grpo.record != NULL)
         GM_TRY(gm_input_add(found, "rewards", job->grpo.record, rewards, err));
     const enum gm_status base = gm_inputs_compare(check->record.inputs, found, gm_input_roles, err);
-    GM_TRY(gm_result_base_advise(check, base, err));
+    GM_TRY(gm_result_base_hint_append(check, base, err));
     for (const struct gm_input_role *role = gm_input_roles + 1; role->name != NULL; role++) {
         if (role->kind != GM_INPUT_LOG || listed)
             GM_TRY(gm_inputs_compare(check->record.inputs, found, role, err));
@@ -191,8 +192,8 @@ static enum gm_status job_check(const struct gm_result_check *check, struct gm_j
                             "follow from its inputs alone",
                             gm_profile_name(job->profile));
     if (job->model.base != NULL)
-        GM_TRY(gm_result_base_advise(check, gm_job_base_find(job, err), err));
-    GM_TRY(gm_origin_make(job, check->call->cancelled, &origin, err));
+        GM_TRY(gm_result_base_hint_append(check, gm_job_base_find(job, err), err));
+    GM_TRY(gm_origin_record_make(job, check->call->cancelled, &origin, err));
     const enum gm_status status =
         digests_compare(check, job, json_object_get(origin, "inputs"), err);
     json_decref(origin);
@@ -217,8 +218,8 @@ enum gm_status gm_result_files_compare(const struct gm_result_check *check, cons
                                        bool trained, struct gm_error *err)
 {
     for (const char *const *name = gm_subject_names; *name != NULL; name++) {
-        const char *claimed = gm_subject_digest(check->record.files, *name);
-        const char *made = gm_subject_digest(own, *name);
+        const char *claimed = gm_subject_file_digest(check->record.files, *name);
+        const char *made = gm_subject_file_digest(own, *name);
         /* The Modelfile is compared only before training, when it is written in the recorded
            form. */
         const bool skipped =
@@ -275,7 +276,7 @@ static enum gm_status base_name_check(struct gm_result_check *check, const struc
     if (strcmp(base_name_extract(claimed, label), base_name_extract(own, own_label)) == 0 ||
         !json_equal(claimed, own))
         return GM_OK; /* The usual comparison of the files' digests decides. */
-    if (!gm_path_is_absolute_somewhere(label) && label[0] != '.' &&
+    if (!gm_path_is_absolute_on_any_os(label) && label[0] != '.' &&
         (recorded == NULL || strcmp(label, recorded) != 0 ||
          (job->base_pulled && !label_is_pulled(check, label, job))))
         return gm_error_set(err, GM_UNTRUSTED,
@@ -298,11 +299,12 @@ static enum gm_status skeleton_compare(struct gm_result_check *check,
                                        const struct gm_composed *composed, const char *folder,
                                        struct gm_error *err)
 {
-    const bool adapter = gm_subject_digest(check->record.files, gm_adapter_config_file) != NULL;
+    const bool adapter =
+        gm_subject_file_digest(check->record.files, gm_adapter_config_file) != NULL;
     struct gm_json *claimed = adapter ? gm_json_find(check->folder, gm_adapter_config_file) : NULL;
     struct gm_json *own = gm_json_find(folder, gm_adapter_config_file);
     json_t *files = json_array();
-    enum gm_status status = gm_subject_list(folder, NULL, files, err);
+    enum gm_status status = gm_subject_files_hash(folder, NULL, files, err);
     if (status == GM_OK && claimed != NULL && own != NULL)
         status = base_name_check(check, composed->job, claimed->root, own->root, err);
     if (status == GM_OK)
@@ -339,7 +341,7 @@ static enum gm_status outline_check(struct gm_result_check *check,
 
 /* Composes and checks the job's outline. That reads no weights and writes no steps, so it is cheap
    however many steps the record claims. */
-static enum gm_status job_outline(struct gm_result_check *check, struct gm_error *err)
+static enum gm_status job_outline_verify(struct gm_result_check *check, struct gm_error *err)
 {
     char *scratch;
     struct gm_blob_store *store = NULL;
@@ -370,7 +372,7 @@ enum gm_status gm_result_inputs_check(struct gm_result_check *check, bool replay
                             "%s records no job, so only its files can be checked: it is federated, "
                             "or was fetched without --job, or merged from files without a record",
                             check->folder);
-    if (replays && gm_subject_digest(check->record.files, gm_result_tower_file) != NULL)
+    if (replays && gm_subject_file_digest(check->record.files, gm_result_tower_file) != NULL)
         return gm_error_set(
             err, GM_UNSUPPORTED,
             "%s lacks its vision tower: add it with gradmill merge, and replay that",
@@ -379,9 +381,9 @@ enum gm_status gm_result_inputs_check(struct gm_result_check *check, bool replay
     gm_result_job_read(check->folder, &recorded);
     memcpy(check->pinned, recorded.pinned, sizeof check->pinned);
     gm_result_job_fini(&recorded);
-    GM_TRY(source_make(check, err));
+    GM_TRY(job_source_make(check, err));
     GM_TRY(gm_job_open(&check->source, &job, err));
     const enum gm_status status = job_check(check, job, replays, err);
     gm_job_free(job);
-    return status == GM_OK ? job_outline(check, err) : status;
+    return status == GM_OK ? job_outline_verify(check, err) : status;
 }

@@ -42,7 +42,7 @@ static enum gm_status subfolder_check(struct gm_result_check *check, const char 
         return entries_check(check, folder, NULL, depth, err);
     enum gm_status status = gm_provenance_read(folder, &record, &why);
     if (status == GM_OK)
-        status = gm_subject_check(folder, record.files, check->call->cancelled, &why);
+        status = gm_subject_files_verify(folder, record.files, check->call->cancelled, &why);
     if (status == GM_UNTRUSTED && check->subfolder.status == GM_OK)
         check->subfolder = why;
     const bool matches = status == GM_OK;
@@ -69,7 +69,7 @@ static enum gm_status entry_check(struct gm_result_check *check, const char *fol
     enum gm_status status = GM_OK;
     if (enters)
         status = subfolder_check(check, path, depth + 1, err);
-    else if (is_folder || !gm_file_is_inert(folder, name))
+    else if (is_folder || !gm_file_is_harmless(folder, name))
         status = unchecked_add(check, path, is_folder, err);
     gm_mem_free(path);
     return status;
@@ -97,7 +97,8 @@ static enum gm_status entries_check(struct gm_result_check *check, const char *f
         return unchecked_add(check, folder, true, err);
     for (size_t i = 0; status == GM_OK && i < names.count; i++) {
         const char *name = names.names[i];
-        if (gm_subject_digest(subject, name) == NULL && !is_download_metadata(folder, name, depth))
+        if (gm_subject_file_digest(subject, name) == NULL &&
+            !is_download_metadata(folder, name, depth))
             status = entry_check(check, folder, name, depth, err);
     }
     gm_names_fini(&names);

@@ -137,7 +137,7 @@ static enum gm_status run_replay(struct gm_result_check *check, const char *run,
                               replay.step + (within_step && replay.step < check->record.step), err);
 }
 
-static void cost_tell(const struct gm_result_check *check)
+static void replay_cost_log(const struct gm_result_check *check)
 {
     const json_int_t steps = check->record.step;
     char size[GM_TEXT_SIZE_CHARS];
@@ -174,7 +174,7 @@ enum gm_status gm_result_replay(struct gm_result_check *check, struct gm_error *
 {
     char folder[GM_PATH_MAX], run[RUN_CHARS], *scratch = NULL;
     struct gm_file *lock = NULL;
-    cost_tell(check);
+    replay_cost_log(check);
     if (!replay_folder_lock(check, folder, &lock)) {
         gm_call_log(check->call, GM_LOG_WARN,
                     "the cache folder is missing or in use, so a stopped replay will start anew");

@@ -14,7 +14,8 @@ bool gm_verify_key_is_listed(const struct gm_verify *verify, const struct gm_key
 }
 
 /* Sets an error that says why the bytes are not one of Gradmill's signed tokens. */
-static enum gm_status not_a_token(const char *path, struct gm_bytes bytes, struct gm_error *err)
+static enum gm_status not_a_token_error(const char *path, struct gm_bytes bytes,
+                                        struct gm_error *err)
 {
     struct gm_cose cose;
     enum gm_status status = gm_cose_parse(&cose, bytes, err);
@@ -64,7 +65,7 @@ static enum gm_status bytes_check(const struct gm_verify *verify, struct gm_byte
     if (bytes.size_bytes > GM_TOKEN_BYTES_MAX)
         return token_too_long_error(verify->path, err);
     if (gm_token_kind_of(bytes) == GM_TOKEN_UNKNOWN)
-        return not_a_token(verify->path, bytes, err);
+        return not_a_token_error(verify->path, bytes, err);
     return token_check(verify, bytes, err);
 }
 
@@ -83,7 +84,7 @@ enum gm_status gm_verify_run(struct gm_call *call, void *path, struct gm_error *
     if (gm_path_is_folder(path)) {
         const enum gm_status status = gm_verify_token_folder(&verify, err);
         if (status == GM_NOT_FOUND)
-            GM_TRY(gm_verify_unfinished_refuse(path, err));
+            GM_TRY(gm_verify_run_finished_check(path, err));
         return status == GM_NOT_FOUND && gm_verify_has_model(path)
                    ? gm_verify_result_folder(call, path, err)
                    : status;
@@ -91,7 +92,7 @@ enum gm_status gm_verify_run(struct gm_call *call, void *path, struct gm_error *
     gm_buf_init(&bytes, GM_FRAUD_BYTES_MAX);
     enum gm_status status = gm_file_read(path, &bytes, err);
     if (status == GM_NOT_FOUND)
-        status = gm_verify_pull_advise(path, err);
+        status = gm_verify_pull_hint_append(path, err);
     if (status == GM_LIMIT)
         status = token_too_long_error(path, err);
     if (status == GM_OK)

@@ -52,9 +52,9 @@ bool gm_verify_has_record(const char *folder);
 /* Returns whether the operand is not a path, but the ORG/NAME of a pulled model or adapter. */
 bool gm_verify_is_pulled(const char *operand);
 /* Adds the command that would pull a missing operand to the error, and returns GM_NOT_FOUND. */
-enum gm_status gm_verify_pull_advise(const char *operand, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_verify_pull_hint_append(const char *operand, struct gm_error *err) GM_MUST_USE;
 /* Returns GM_NOT_FOUND if the folder belongs to a run that has no result yet, or to a sweep. */
-enum gm_status gm_verify_unfinished_refuse(const char *folder, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_verify_run_finished_check(const char *folder, struct gm_error *err) GM_MUST_USE;
 /* Checks a folder or a pulled model against its provenance.json. If that is well-formed, the call
    gets a JSON result even on failure, which says what was verified until then. */
 enum gm_status gm_verify_result_folder(struct gm_call *call, const char *operand,

@@ -45,7 +45,7 @@ static enum gm_status output_folder_choose(const struct gm_args *args, struct gm
 {
     const char *out = gm_args_value(args, "--out");
     *in_place = order->gguf && is_full_model(order->adapter) &&
-                (out == NULL || !gm_result_files_lack_tower(order->adapter));
+                (out == NULL || !gm_result_files_lack_vision_tower(order->adapter));
     if (!*in_place)
         return gm_args_required(args, "--out", &order->out, err);
     order->out = order->adapter;

@@ -24,9 +24,9 @@ struct pull {
 static void progress_event_emit(struct pull *pull)
 {
     pull->told_ns = gm_clock_monotonic_ns();
-    gm_call_event(pull->call, json_pack("{s:s, s:s, s:I, s:I}", "event", "transfer", "what",
-                                        "fetching", "bytes", (json_int_t)pull->done_bytes,
-                                        "total_bytes", (json_int_t)pull->total_bytes));
+    gm_call_event_emit(pull->call, json_pack("{s:s, s:s, s:I, s:I}", "event", "transfer", "what",
+                                             "fetching", "bytes", (json_int_t)pull->done_bytes,
+                                             "total_bytes", (json_int_t)pull->total_bytes));
 }
 
 static enum gm_status on_download_start(void *ctx, uint64_t total_bytes, struct gm_error *err)

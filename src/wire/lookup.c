@@ -39,7 +39,7 @@ static enum gm_status lookup_await(struct lookup *lookup, pthread_t thread, uint
         gm_clock_wait_ms(NAP_MS);
     if (!atomic_exchange(&lookup->over, true)) {
         (void)pthread_detach(thread);
-        return gm_host_resolve_timeout(err);
+        return gm_host_resolve_timeout_error(err);
     }
     (void)pthread_join(thread, NULL);
     const enum gm_status status = lookup->status;

@@ -11,8 +11,8 @@ enum {
 };
 
 /* Advances *due by the time that size_bytes take at the rate limit, and returns its new value. */
-static uint64_t due_advance(_Atomic uint64_t *due, uint64_t size_bytes, uint64_t bytes_per_s,
-                            uint64_t now_ns)
+static uint64_t due_time_advance(_Atomic uint64_t *due, uint64_t size_bytes, uint64_t bytes_per_s,
+                                 uint64_t now_ns)
 {
     const uint64_t cost_ns = size_bytes * 1000 * NS_PER_MS / bytes_per_s;
     uint64_t due_ns = atomic_load(due), next_ns;
@@ -26,15 +26,15 @@ void gm_meter_sent(struct gm_meter *meter, uint64_t size_bytes, uint64_t now_ns)
 {
     (void)atomic_fetch_add(&meter->sent_bytes, size_bytes);
     if (meter->upload_bytes_per_s != 0)
-        (void)due_advance(&meter->due_ns, size_bytes, meter->upload_bytes_per_s, now_ns);
+        (void)due_time_advance(&meter->due_ns, size_bytes, meter->upload_bytes_per_s, now_ns);
 }
 
 void gm_meter_download_await(struct gm_meter *meter, uint64_t size_bytes, const atomic_bool *stop)
 {
     if (meter->download_bytes_per_s == 0)
         return;
-    const uint64_t due_ns = due_advance(&meter->download_due_ns, size_bytes,
-                                        meter->download_bytes_per_s, gm_clock_monotonic_ns());
+    const uint64_t due_ns = due_time_advance(&meter->download_due_ns, size_bytes,
+                                             meter->download_bytes_per_s, gm_clock_monotonic_ns());
     while (gm_clock_monotonic_ns() < due_ns && (stop == NULL || !atomic_load(stop)))
         gm_clock_wait_ms(NAP_MS);
 }

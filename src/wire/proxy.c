@@ -96,7 +96,7 @@ static enum gm_status url_parse(struct gm_proxy *proxy, const char *source, cons
 }
 
 /* Returns the name of the environment variable to read. The lower-case one wins, as in curl. */
-static const char *variable_choose(const char *lower, const char *upper)
+static const char *env_variable_choose(const char *lower, const char *upper)
 {
     const char *value = getenv(lower);
     return value != NULL && value[0] != '\0' ? lower : upper;
@@ -109,8 +109,9 @@ enum gm_status gm_proxy_init(struct gm_proxy *proxy, const char *option, struct 
         return GM_OK;
     if (option != NULL)
         return url_parse(proxy, "--proxy", option, err);
-    const char *variable = variable_choose("https_proxy", "HTTPS_PROXY"), *url = getenv(variable);
-    proxy->exempt = getenv(variable_choose("no_proxy", "NO_PROXY"));
+    const char *variable = env_variable_choose("https_proxy", "HTTPS_PROXY"),
+               *url = getenv(variable);
+    proxy->exempt = getenv(env_variable_choose("no_proxy", "NO_PROXY"));
     if (url != NULL && url[0] != '\0')
         proxy->unusable.status = url_parse(proxy, variable, url, &proxy->unusable);
     return GM_OK;
@@ -167,7 +168,7 @@ static bool is_exempt(const char *list, const char *host)
     return false;
 }
 
-bool gm_proxy_serves(const struct gm_proxy *proxy, const char *host)
+bool gm_proxy_is_used_for(const struct gm_proxy *proxy, const char *host)
 {
     return proxy->host[0] != '\0' && (proxy->exempt == NULL || !is_exempt(proxy->exempt, host));
 }

@@ -28,7 +28,7 @@ struct gm_proxy {
 enum gm_status gm_proxy_init(struct gm_proxy *proxy, const char *option,
                              struct gm_error *err) GM_MUST_USE;
 /* Whether the proxy may be used for this host: a name, or an IP address without brackets. */
-bool gm_proxy_serves(const struct gm_proxy *proxy, const char *host);
+bool gm_proxy_is_used_for(const struct gm_proxy *proxy, const char *host);
 /* Formats the CONNECT request. Returns false if `host` is not valid in a request. */
 bool gm_proxy_request_format(const struct gm_proxy *proxy, const char *host, const char *port,
                              char out[static GM_PROXY_REQUEST_CHARS]);

@@ -44,7 +44,7 @@ static bool link_ready(void *ctx, enum gm_link_side peer)
     return true;
 }
 
-static void link_arrived(void *ctx, uint32_t number, uint8_t *data, size_t size_bytes)
+static void link_response_deliver(void *ctx, uint32_t number, uint8_t *data, size_t size_bytes)
 {
     struct gm_dialer *dialer = ctx;
     (void)pthread_mutex_lock(&dialer->lock);
@@ -79,7 +79,7 @@ static void link_ended(void *ctx)
     (void)pthread_mutex_unlock(&dialer->lock);
 }
 
-static const struct gm_link_events link_events = {link_ready, link_arrived, link_ended};
+static const struct gm_link_events link_events = {link_ready, link_response_deliver, link_ended};
 
 /* ---- the reconnecting thread, which holds the lock except while it blocks ---- */
 
@@ -339,7 +339,7 @@ static void address_try(struct sweep *sweep, const struct gm_host_address *at, c
         failure_note(sweep, host, err.text);
 }
 
-static bool sweep_goes_on(const struct sweep *sweep)
+static bool has_attempts_left(const struct sweep *sweep)
 {
     return sweep->dialer->link == NULL && !sweep->dialer->stopped &&
            sweep->attempt_counts[sweep->proxied] < ATTEMPTS_MAX &&
@@ -377,7 +377,7 @@ static void route_try(struct sweep *sweep, bool proxied, uint32_t limit_ms)
     struct gm_error err;
     sweep->proxied = proxied;
     sweep->until_ns = limit_ms == 0 ? 0 : gm_clock_monotonic_ns() + (uint64_t)limit_ms * 1000000;
-    if (!sweep_goes_on(sweep))
+    if (!has_attempts_left(sweep))
         return;
     if (gm_address_is_websocket(dialer->at)) {
         websocket_try(sweep);
@@ -391,7 +391,7 @@ static void route_try(struct sweep *sweep, bool proxied, uint32_t limit_ms)
         failure_note(sweep, host, err.text);
         return;
     }
-    for (size_t i = 0; i < found.count && sweep_goes_on(sweep); i++)
+    for (size_t i = 0; i < found.count && has_attempts_left(sweep); i++)
         address_try(sweep, &found.all[i], port);
     gm_mem_free(found.all);
 }
@@ -403,7 +403,7 @@ static void broker_try(struct sweep *sweep)
 {
     struct gm_dialer *dialer = sweep->dialer;
     struct gm_proxy *proxy = dialer->config.proxy;
-    if (!gm_proxy_serves(proxy, sweep->host)) {
+    if (!gm_proxy_is_used_for(proxy, sweep->host)) {
         route_try(sweep, false, 0);
         return;
     }

@@ -38,20 +38,20 @@ static void mask_apply(uint8_t *bytes, size_t size_bytes, const uint8_t *mask, u
 
 /* ---- sending ---- */
 
-static size_t length_bytes(uint64_t payload_bytes)
+static size_t length_field_bytes(uint64_t payload_bytes)
 {
     return payload_bytes < LENGTH_16 ? 0 : payload_bytes <= UINT16_MAX ? 2 : 8;
 }
 
 size_t gm_websocket_header_bytes(size_t payload_bytes, bool masked)
 {
-    return 2 + length_bytes(payload_bytes) + (masked ? GM_WEBSOCKET_MASK_BYTES : 0);
+    return 2 + length_field_bytes(payload_bytes) + (masked ? GM_WEBSOCKET_MASK_BYTES : 0);
 }
 
 void gm_websocket_frame_put(uint8_t *frame, enum gm_websocket_opcode opcode, size_t payload_bytes,
                             const uint8_t *mask)
 {
-    const size_t more = length_bytes(payload_bytes);
+    const size_t more = length_field_bytes(payload_bytes);
     const size_t length = more == 0 ? payload_bytes : more == 2 ? LENGTH_16 : LENGTH_64;
     *frame++ = (uint8_t)(FINAL | opcode);
     *frame++ = (uint8_t)(length | (mask != NULL ? MASKED : 0));
@@ -110,8 +110,8 @@ static enum gm_status header_byte_consume(struct gm_websocket *websocket, uint8_
 
 /* Moves the available payload bytes to the decoded data, or to the control buffer for a control
    frame, and returns their number. */
-static size_t payload_take(struct gm_websocket *websocket, uint8_t *bytes, size_t at,
-                           size_t size_bytes, struct gm_websocket_input *out)
+static size_t payload_decode(struct gm_websocket *websocket, uint8_t *bytes, size_t at,
+                             size_t size_bytes, struct gm_websocket_input *out)
 {
     const bool control = (websocket->header[0] & CONTROL) != 0;
     const uint64_t left_bytes = websocket->payload_bytes - websocket->taken_bytes;
@@ -173,7 +173,7 @@ enum gm_status gm_websocket_take(struct gm_websocket *websocket, uint8_t *bytes,
         else if (!header_is_whole(websocket))
             GM_TRY(header_byte_consume(websocket, bytes[at++], err));
         else
-            at += payload_take(websocket, bytes, at, size_bytes, out);
+            at += payload_decode(websocket, bytes, at, size_bytes, out);
         if (header_is_whole(websocket) && websocket->taken_bytes == websocket->payload_bytes)
             GM_TRY(frame_end(websocket, out, err));
     }

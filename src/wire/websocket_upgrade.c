@@ -14,7 +14,7 @@ static const char REFUSAL[] =
 
 /* Computes Sec-WebSocket-Accept, which proves that the server itself, and not a cache, has answered
    this request. */
-static void accept_derive(const char *key, char out[static ACCEPT_SIZE])
+static void accept_header_derive(const char *key, char out[static ACCEPT_SIZE])
 {
     static const char guid[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
     struct gm_sha1 sha1;
@@ -65,7 +65,7 @@ enum gm_status gm_upgrade_answer(char text[static GM_UPGRADE_TEXT_SIZE], struct 
                        sizeof REFUSAL - 1, REFUSAL);
         return gm_error_set(err, GM_PEER, "the request is no WebSocket upgrade");
     }
-    accept_derive(key, accept);
+    accept_header_derive(key, accept);
     (void)snprintf(text, GM_UPGRADE_TEXT_SIZE,
                    "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
                    "Connection: Upgrade\r\nSec-WebSocket-Accept: %s\r\n\r\n",
@@ -98,7 +98,7 @@ enum gm_status gm_upgrade_response_check(const char *response, const char *key,
     const long code = gm_http_head_code(response);
     if (code == 0)
         return gm_error_set(err, GM_PEER, "no web server answers there");
-    accept_derive(key, accept);
+    accept_header_derive(key, accept);
     const char *theirs = gm_http_head_field(response, "Sec-WebSocket-Accept");
     if (code == 101 && is_upgrade(response) && theirs != NULL &&
         strncmp(theirs, accept, ACCEPT_SIZE - 1) == 0)

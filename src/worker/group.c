@@ -49,7 +49,7 @@ void gm_group_assign(struct gm_group_slot *slots, uint32_t count)
 
 /* Removing a device from its group loses the running step. So a short cooling break is waited out,
    and a device that was removed stays out for a long time. */
-bool gm_group_breaks_note(struct gm_group_breaks *breaks, bool delays, uint64_t now_ms)
+bool gm_group_exclusion_update(struct gm_group_breaks *breaks, bool delays, uint64_t now_ms)
 {
     enum { AWAITED_MS = 3000, BENCHED_MS = 300000 };
     if (!delays)

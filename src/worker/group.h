@@ -32,6 +32,6 @@ struct gm_group_breaks {
 
 /* Records whether the device's cooling break is delaying a step, and returns whether the device is
    barred from helping with segments for now. */
-bool gm_group_breaks_note(struct gm_group_breaks *breaks, bool delays, uint64_t now_ms);
+bool gm_group_exclusion_update(struct gm_group_breaks *breaks, bool delays, uint64_t now_ms);
 
 #endif

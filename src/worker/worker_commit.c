@@ -92,8 +92,8 @@ static enum gm_status steps_mark_stored(struct gm_worker_segment *segment, uint3
         GM_TRY(gm_step_commit_decode_next(
             segment->opened.recipe, segment->terms.first + segment->stored, &rest, &commit, err));
         last.size_bytes -= rest.size_bytes;
-        segment->stored_head = gm_segment_head_add(&segment->terms, &segment->opened.cost,
-                                                   &segment->stored_head, &commit);
+        segment->stored_head = gm_segment_head_after_step(&segment->terms, &segment->opened.cost,
+                                                          &segment->stored_head, &commit);
     }
     if (last.size_bytes > 0 && !gm_worker_buf_set(&segment->last, last, GM_WIRE_BYTES_MAX))
         return gm_error_set(err, GM_NO_MEMORY, "a commit: not enough memory");
@@ -133,8 +133,8 @@ static bool audit_matches_draw(const struct gm_worker_segment *segment,
         GM_OK)
         return false;
     const struct gm_segment_draw draw =
-        gm_segment_draw(&segment->terms, segment->opened.recipe, segment->opened.cost,
-                        &commit.fed.feed, &segment->stored_head, nonce);
+        gm_segment_audited_tasks_draw(&segment->terms, segment->opened.recipe, segment->opened.cost,
+                                      &commit.fed.feed, &segment->stored_head, nonce);
     bool same = draw.count > 0 && draw.count == query->challenge_count;
     for (uint32_t i = 0; same && i < draw.count; i++)
         same = draw.tasks[i] == query->challenges[i].task;
@@ -161,9 +161,9 @@ static bool query_is_in_order(const struct gm_worker_segment *segment, const str
            count == segment->terms.count && query->number < ROUNDS_MAX;
 }
 
-static enum gm_status query_take(struct gm_worker *worker, const struct gm_query *query,
-                                 uint32_t before, const struct gm_msg_committed *reply,
-                                 struct gm_error *err)
+static enum gm_status query_check_and_queue(struct gm_worker *worker, const struct gm_query *query,
+                                            uint32_t before, const struct gm_msg_committed *reply,
+                                            struct gm_error *err)
 {
     struct gm_worker_segment *segment = &worker->segment;
     uint8_t nonce[GM_TOKEN_NONCE_BYTES];
@@ -211,7 +211,7 @@ static enum gm_status commit_reply_apply(struct gm_worker *worker,
         struct gm_query query;
         GM_TRY(gm_query_decode_next(&rest, &query, err));
         if (query.number >= segment->evidence.count)
-            GM_TRY(query_take(worker, &query, before, reply, err));
+            GM_TRY(query_check_and_queue(worker, &query, before, reply, err));
     }
     GM_TRY(steps_mark_stored(segment, (uint32_t)reply->count, err));
     memcpy(segment->nonce, reply->nonce, sizeof nonce);

@@ -12,7 +12,8 @@ enum {
     KEPT_SHARE = 4,
 };
 
-static struct gm_worker_answer blob_of(const struct gm_worker_evidence *evidence, uint32_t query)
+static struct gm_worker_answer answer_blob_at(const struct gm_worker_evidence *evidence,
+                                              uint32_t query)
 {
     struct gm_worker_answer blob;
     assert(query < evidence->made);
@@ -97,7 +98,7 @@ void gm_worker_evidence_advance(struct gm_worker *worker, struct gm_worker_actio
     struct gm_worker_evidence *evidence = &worker->segment.evidence;
     while (evidence->kept < evidence->delivered &&
            evidence->kept_bytes > worker->turn.offer.segment_bytes / KEPT_SHARE)
-        evidence->kept_bytes -= blob_of(evidence, evidence->kept++).size_bytes;
+        evidence->kept_bytes -= answer_blob_at(evidence, evidence->kept++).size_bytes;
     if (evidence->under_way || evidence->delivered == evidence->made ||
         worker->now_ms < evidence->retry_ms)
         return;
@@ -107,7 +108,7 @@ void gm_worker_evidence_advance(struct gm_worker *worker, struct gm_worker_actio
         out->segment.upload_query = evidence->delivered;
         return;
     }
-    const struct gm_worker_answer blob = blob_of(evidence, evidence->delivered);
+    const struct gm_worker_answer blob = answer_blob_at(evidence, evidence->delivered);
     evidence->tell = (struct gm_message){
         .type = GM_MESSAGE_EVIDENCE,
         .evidence = {.query = evidence->delivered, .size_bytes = blob.size_bytes}};

@@ -145,8 +145,8 @@ static void on_step_done(struct gm_worker *worker, const struct gm_worker_event 
                                 "a step: not enough memory", event, out);
         return;
     }
-    segment->head =
-        gm_segment_head_add(&segment->terms, &segment->opened.cost, &segment->head, &step->commit);
+    segment->head = gm_segment_head_after_step(&segment->terms, &segment->opened.cost,
+                                               &segment->head, &step->commit);
     segment->input = (struct gm_step_input){.feed = {0}};
     segment->hungry_ms = worker->now_ms;
     segment->uploads =
@@ -264,8 +264,8 @@ static bool is_ending(const struct gm_worker *worker)
            (worker->suspended && !(worker->keeps && gm_worker_in_replica(worker)));
 }
 
-static void device_advance(struct gm_worker *worker, const struct gm_worker_event *event,
-                           struct gm_worker_actions *out)
+static void next_device_task_start(struct gm_worker *worker, const struct gm_worker_event *event,
+                                   struct gm_worker_actions *out)
 {
     struct gm_worker_segment *segment = &worker->segment;
     if (segment->device != GM_DOES_NOTHING || worker->now_ms < segment->retry_ms)
@@ -361,8 +361,8 @@ static void segment_attest(struct gm_worker *worker, const struct gm_worker_even
 
 /* Returns an unfinished DiLoCo replica to the broker, but only after all requested evidence is
    delivered. Leaving earlier would look like evading an audit. */
-static void replica_give_back(struct gm_worker *worker, const struct gm_worker_event *event,
-                              struct gm_worker_actions *out)
+static void replica_lease_release(struct gm_worker *worker, const struct gm_worker_event *event,
+                                  struct gm_worker_actions *out)
 {
     const enum gm_release_reason reason = worker->draining    ? GM_RELEASE_DRAIN
                                           : worker->suspended ? GM_RELEASE_SUSPEND
@@ -394,16 +394,16 @@ bool gm_worker_segment_is_computed(const struct gm_worker *worker)
            segment->evidence.made == segment->evidence.count && !disputes;
 }
 
-static void running_advance(struct gm_worker *worker, const struct gm_worker_event *event,
-                            struct gm_worker_actions *out)
+static void running_segment_advance(struct gm_worker *worker, const struct gm_worker_event *event,
+                                    struct gm_worker_actions *out)
 {
     struct gm_worker_segment *segment = &worker->segment;
     if (segment->head.count == segment->terms.count)
         segment->ending = true;
-    device_advance(worker, event, out);
+    next_device_task_start(worker, event, out);
     if (gm_worker_segment_is_computed(worker)) {
         if (gm_worker_in_replica(worker) && segment->head.count > 0)
-            replica_give_back(worker, event, out);
+            replica_lease_release(worker, event, out);
         else
             segment_attest(worker, event, out);
         return;
@@ -422,7 +422,7 @@ void gm_worker_segment_advance(struct gm_worker *worker, const struct gm_worker_
 {
     struct gm_worker_segment *segment = &worker->segment;
     if (worker->phase == GM_WORKER_RUNNING && segment->opened.recipe != NULL)
-        running_advance(worker, event, out);
+        running_segment_advance(worker, event, out);
     if (!gm_worker_lease_held(worker)) {
         gm_worker_segment_fini(segment);
         out->segment = (struct gm_worker_segment_actions){.active = false};

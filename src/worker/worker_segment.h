@@ -37,7 +37,7 @@ struct gm_worker_opened {
 struct gm_worker_stepped {
     bool diverged; /* If the step has diverged, no other field is set. */
     struct gm_step_commit commit;
-    struct gm_bytes roots;   /* the 32-byte Merkle roots from gm_manifest_roots_after */
+    struct gm_bytes roots;   /* the 32-byte Merkle roots from gm_manifest_end_state_roots_copy */
     struct gm_bytes results; /* the first step's results, encoded as in the COMMIT message */
     uint64_t held_bytes;     /* The step's input state takes this much host memory. */
     uint64_t busy_ns;

@@ -37,7 +37,7 @@ static void check(const struct buyer *buyer, int holds, const char *what)
 #define TEXT(path)       gradmill_record_text(gradmill_context_result(buyer->context), path)
 #define NUMBER(path)     gradmill_record_number(gradmill_context_result(buyer->context), path)
 
-static void event_note(void *user, const gradmill_record *event)
+static void event_record(void *user, const gradmill_record *event)
 {
     struct buyer *buyer = user;
     const char *name = gradmill_record_text(event, "event");
@@ -59,7 +59,7 @@ static void event_note(void *user, const gradmill_record *event)
 static void context_renew(struct buyer *buyer, const char *cancel_on)
 {
     gradmill_context_free(buyer->context);
-    buyer->context = gradmill_context_new(event_note, buyer);
+    buyer->context = gradmill_context_new(event_record, buyer);
     buyer->cancel_on = cancel_on;
 }
 
@@ -142,7 +142,7 @@ static void *submit_main(void *arg)
     return NULL;
 }
 
-static void submit_together(struct buyer *buyer)
+static void concurrent_submits_check(struct buyer *buyer)
 {
     pthread_t threads[THREAD_COUNT];
     struct buyer others[THREAD_COUNT] = {{.context = NULL}};
@@ -187,7 +187,7 @@ int main(int argc, char **argv)
         wrong_arguments_check(buyer, argv[2]);
         price_cancel_check(buyer, argv[2]);
     } else if (strcmp(argv[1], "submit") == 0) {
-        submit_together(buyer);
+        concurrent_submits_check(buyer);
     } else {
         watch_and_fetch(buyer, argv[4]);
     }

@@ -24,7 +24,7 @@ static enum gm_status options_echo(struct gm_call *call, void *ctx, struct gm_er
                           err);
 }
 
-static gradmill_status echo(gradmill_context *context, const char *option)
+static gradmill_status echo_call_run(gradmill_context *context, const char *option)
 {
     return gm_call_run(context, "echo", table, (const char *[]){option, NULL}, options_echo, NULL);
 }
@@ -38,12 +38,12 @@ Test(context, an_option_beats_the_environment_which_beats_the_default)
 {
     gradmill_context *context = gradmill_context_new(NULL, NULL);
     cr_assert_eq(unsetenv("GRADMILL_THREADS"), 0);
-    cr_assert_eq(echo(context, NULL), GRADMILL_OK);
+    cr_assert_eq(echo_call_run(context, NULL), GRADMILL_OK);
     cr_assert_str_eq(result_threads_text(context), "4");
     cr_assert_eq(setenv("GRADMILL_THREADS", "5", 1), 0);
-    cr_assert_eq(echo(context, NULL), GRADMILL_OK);
+    cr_assert_eq(echo_call_run(context, NULL), GRADMILL_OK);
     cr_assert_str_eq(result_threads_text(context), "5");
-    cr_assert_eq(echo(context, "threads=a=b"), GRADMILL_OK);
+    cr_assert_eq(echo_call_run(context, "threads=a=b"), GRADMILL_OK);
     cr_assert_str_eq(result_threads_text(context), "a=b");
     gradmill_context_free(context);
 }
@@ -53,9 +53,9 @@ Test(context, a_wrong_option_is_named_and_leaves_no_result)
     static const char *const wrong[] = {"thread=1", "threads", "resume=0", "--resume", ""};
     gradmill_context *context = gradmill_context_new(NULL, NULL);
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
-        cr_assert_eq(echo(context, "resume"), GRADMILL_OK);
+        cr_assert_eq(echo_call_run(context, "resume"), GRADMILL_OK);
         cr_assert_str_eq(gradmill_context_error(context), "");
-        cr_assert_eq(echo(context, wrong[i]), GRADMILL_USAGE, "%s", wrong[i]);
+        cr_assert_eq(echo_call_run(context, wrong[i]), GRADMILL_USAGE, "%s", wrong[i]);
         cr_assert_neq(gradmill_context_error(context)[0], '\0');
         cr_assert_str_eq(gradmill_record_json(gradmill_context_result(context)), "{}");
     }
@@ -65,7 +65,7 @@ Test(context, a_wrong_option_is_named_and_leaves_no_result)
 Test(context, paths_reach_into_a_record_and_missing_fields_are_harmless)
 {
     gradmill_context *context = gradmill_context_new(NULL, NULL);
-    cr_assert_eq(echo(context, "resume"), GRADMILL_OK);
+    cr_assert_eq(echo_call_run(context, "resume"), GRADMILL_OK);
     const gradmill_record *result = gradmill_context_result(context);
     cr_assert(gradmill_record_number(result, "resume") == 1);
     cr_assert(gradmill_record_number(result, "list.0.x") == 1.5);
@@ -133,6 +133,6 @@ Test(context, cancelling_wakes_the_call_and_lasts)
     cr_assert_eq(gm_call_run(context, "wait", NULL, NULL, wait_for_cancel, &woken),
                  GRADMILL_CANCELLED);
     cr_assert_str_eq(gradmill_context_error(context), "cancelled");
-    cr_assert_eq(echo(context, NULL), GRADMILL_CANCELLED);
+    cr_assert_eq(echo_call_run(context, NULL), GRADMILL_CANCELLED);
     gradmill_context_free(context);
 }

@@ -52,7 +52,7 @@ static void machine_remove(void)
 
 TestSuite(presence, .init = machine_make, .fini = machine_remove);
 
-static void pci_put(const char *kind, const char *vendor)
+static void fake_pci_device_create(const char *kind, const char *vendor)
 {
     fake_path_create("sys/bus/pci/devices/0000:01:00.0/class", kind);
     fake_path_create("sys/bus/pci/devices/0000:01:00.0/vendor", vendor);
@@ -80,13 +80,13 @@ Test(presence, a_container_may_have_only_the_second_card)
 
 Test(presence, a_card_without_its_driver_is_named_unless_the_user_hides_it)
 {
-    pci_put("0x030200\n", "0x10de\n");
+    fake_pci_device_create("0x030200\n", "0x10de\n");
     cr_assert(missing_reason_has(NULL, "NVIDIA's driver") &&
               missing_reason_has("opencl", "NVIDIA's driver"));
     cr_assert(!missing_reason_has("cuda", ""));
     cr_assert_eq(setenv("CUDA_VISIBLE_DEVICES", "", 1), 0);
     cr_assert(!missing_reason_has(NULL, ""));
-    pci_put("0x030000\n", "0x1002\n");
+    fake_pci_device_create("0x030000\n", "0x1002\n");
     cr_assert(missing_reason_has(NULL, "an AMD GPU") && !missing_reason_has("opencl", ""));
     cr_assert_eq(setenv("OCL_ICD_VENDORS", "/dev/null", 1), 0);
     cr_assert(!missing_reason_has(NULL, ""));
@@ -94,8 +94,8 @@ Test(presence, a_card_without_its_driver_is_named_unless_the_user_hides_it)
 
 Test(presence, a_bridge_or_the_display_adapter_of_a_server_is_no_gpu)
 {
-    pci_put("0x060400\n", "0x8086\n");
+    fake_pci_device_create("0x060400\n", "0x8086\n");
     cr_assert(!missing_reason_has(NULL, ""));
-    pci_put("0x030000\n", "0x1a03\n");
+    fake_pci_device_create("0x030000\n", "0x1a03\n");
     cr_assert(!missing_reason_has(NULL, ""));
 }

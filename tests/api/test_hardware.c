@@ -13,12 +13,12 @@
 
 enum { PATH_CHARS = 256 };
 
-static const char *text(const gradmill_context *context, const char *path)
+static const char *result_text(const gradmill_context *context, const char *path)
 {
     return gradmill_record_text(gradmill_context_result(context), path);
 }
 
-static double number(const gradmill_context *context, const char *path)
+static double result_number(const gradmill_context *context, const char *path)
 {
     return gradmill_record_number(gradmill_context_result(context), path);
 }
@@ -53,10 +53,10 @@ Test(devices, the_cpu_is_listed_and_tested_unless_told_otherwise)
 {
     gradmill_context *context = gradmill_context_new(NULL, NULL);
     cr_assert_eq(gradmill_devices(context, NULL), GRADMILL_OK);
-    cr_assert_str_eq(text(context, "devices.0.device"), "cpu");
-    cr_assert_str_eq(text(context, "devices.0.profiles.0"), "exact-f32/1");
+    cr_assert_str_eq(result_text(context, "devices.0.device"), "cpu");
+    cr_assert_str_eq(result_text(context, "devices.0.profiles.0"), "exact-f32/1");
     cr_assert_eq(gradmill_devices(context, OPTIONS("no-test")), GRADMILL_OK);
-    cr_assert_eq(number(context, "devices.0.tested"), 0);
+    cr_assert_eq(result_number(context, "devices.0.tested"), 0);
     cr_assert_eq(gradmill_devices(context, OPTIONS("json")), GRADMILL_USAGE);
     gradmill_context_free(context);
 }
@@ -116,9 +116,9 @@ Test(verify, a_fraud_proof_names_its_worker)
     char key[PATH_CHARS];
     gradmill_context *context = gradmill_context_new(NULL, NULL);
     cr_assert_eq(gradmill_verify(context, proof, NULL), GRADMILL_OK);
-    cr_assert_str_eq(text(context, "kind"), "fraud proof");
-    cr_assert_not_null(strstr(text(context, "proves"), "wrong"));
-    (void)snprintf(key, sizeof key, "key=%s", text(context, "worker"));
+    cr_assert_str_eq(result_text(context, "kind"), "fraud proof");
+    cr_assert_not_null(strstr(result_text(context, "proves"), "wrong"));
+    (void)snprintf(key, sizeof key, "key=%s", result_text(context, "worker"));
     cr_assert_eq(gradmill_verify(context, proof, OPTIONS(key)), GRADMILL_OK);
     gradmill_context_free(context);
 }
@@ -133,21 +133,21 @@ Test(verify, a_token_and_its_folder_are_trusted_only_if_the_signer_is_named)
     (void)snprintf(path, sizeof path, "%s/token.cose", folder);
     token_write("token.attestation", path);
     cr_assert_eq(gradmill_verify(context, path, NULL), GRADMILL_OK);
-    (void)snprintf(worker, sizeof worker, "key=%s", text(context, "signer"));
+    (void)snprintf(worker, sizeof worker, "key=%s", result_text(context, "signer"));
 
     token_write("token.lease", path);
     cr_assert_eq(gradmill_verify(context, path, OPTIONS(worker)), GRADMILL_UNTRUSTED);
-    cr_assert_str_eq(text(context, "kind"), "lease");
-    cr_assert_not_null(strstr(text(context, "proves"), "until the deadline"));
-    cr_assert_eq(number(context, "trusted"), 0);
-    (void)snprintf(broker, sizeof broker, "key=%s", text(context, "signer"));
+    cr_assert_str_eq(result_text(context, "kind"), "lease");
+    cr_assert_not_null(strstr(result_text(context, "proves"), "until the deadline"));
+    cr_assert_eq(result_number(context, "trusted"), 0);
+    (void)snprintf(broker, sizeof broker, "key=%s", result_text(context, "signer"));
     cr_assert_eq(gradmill_verify(context, path, OPTIONS(worker, broker)), GRADMILL_OK);
-    cr_assert_eq(number(context, "trusted"), 1);
+    cr_assert_eq(result_number(context, "trusted"), 1);
 
     cr_assert_eq(gradmill_verify(context, folder, OPTIONS(worker)), GRADMILL_UNTRUSTED);
     cr_assert_eq(gradmill_verify(context, folder, OPTIONS(broker)), GRADMILL_OK);
-    cr_assert_str_eq(text(context, "kind"), "receipts");
-    cr_assert_eq(number(context, "leases.0.received"), 0);
+    cr_assert_str_eq(result_text(context, "kind"), "receipts");
+    cr_assert_eq(result_number(context, "leases.0.received"), 0);
     cr_assert(unlink(path) == 0 && rmdir(folder) == 0);
     gradmill_context_free(context);
 }
@@ -158,6 +158,6 @@ Test(verify, other_files_are_refused)
     cr_assert_eq(gradmill_verify(context, NULL, NULL), GRADMILL_USAGE);
     cr_assert_eq(gradmill_verify(context, "no/such/file", NULL), GRADMILL_NOT_FOUND);
     cr_assert_eq(gradmill_verify(context, "README.md", NULL), GRADMILL_INVALID);
-    cr_assert_str_eq(text(context, "kind"), "");
+    cr_assert_str_eq(result_text(context, "kind"), "");
     gradmill_context_free(context);
 }

@@ -11,7 +11,7 @@ static struct gm_draft_target target_of(uint64_t broker, const struct gm_init_ca
 {
     static struct gm_init_cards cards;
     cards = (struct gm_init_cards){"the cards", broker, list, count};
-    return gm_init_cards_target(&cards);
+    return gm_init_cards_to_draft_target(&cards);
 }
 
 Test(init_cards, are_too_old_where_the_job_would_miss_them)

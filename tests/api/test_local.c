@@ -121,8 +121,8 @@ static void event_note(void *user, const gradmill_record *event)
         gradmill_context_cancel(watch->context);
 }
 
-static gradmill_context *watch_renew(struct watch *watch, const char *cancel_event,
-                                     int cancel_count)
+static gradmill_context *watch_context_reset(struct watch *watch, const char *cancel_event,
+                                             int cancel_count)
 {
     gradmill_context_free(watch->context);
     *watch = (struct watch){
@@ -157,8 +157,8 @@ static void success_expect(const struct watch *watch, gradmill_status status)
 static void base_make(struct watch *watch)
 {
     folder_enter();
-    success_expect(watch,
-                   gradmill_train(watch_renew(watch, NULL, 0), "job.json", OPTIONS("out=base")));
+    success_expect(watch, gradmill_train(watch_context_reset(watch, NULL, 0), "job.json",
+                                         OPTIONS("out=base")));
     cr_assert_eq(symlink("../gpt2.json", "base/tokenizer.json"), 0);
     file_write("base/tokenizer_config.json", "{\"eos_token\": \"<|im_end|>\"}", 1);
     file_write(
@@ -183,10 +183,10 @@ Test(local, a_cancelled_run_resumes_to_the_same_hash_and_leaves_nothing_open)
     cr_assert_lt(number_of(&watch, "loss_last"), number_of(&watch, "loss_first"));
     const int descriptors = entry_count("/proc/self/fd");
 
-    gradmill_context *context = watch_renew(&watch, "step", 3);
+    gradmill_context *context = watch_context_reset(&watch, "step", 3);
     cr_assert_eq(gradmill_train(context, "job.json", OPTIONS("out=b")), GRADMILL_CANCELLED);
     cr_assert(number_of(&watch, "step") == 3 && watch.checkpoint_step == 3);
-    context = watch_renew(&watch, NULL, 0);
+    context = watch_context_reset(&watch, NULL, 0);
     cr_assert_eq(gradmill_train(context, "job.json", OPTIONS("out=b")), GRADMILL_EXISTS);
     success_expect(&watch, gradmill_train(context, "job.json", OPTIONS("out=b", "resume")));
     cr_assert_eq(watch.steps, STEPS - 3);
@@ -204,12 +204,13 @@ Test(local, a_cancel_while_the_weights_are_read_keeps_the_checkpoint)
     success_expect(&watch, gradmill_train(watch.context, "chat.json", OPTIONS("out=a")));
     (void)snprintf(hash, sizeof hash, "%s", text_of(&watch, "params"));
     cr_assert_str_eq(text_of(&watch, "weights"), "adapter_model.safetensors");
-    cr_assert_eq(gradmill_train(watch_renew(&watch, "step", 1), "chat.json", options),
+    cr_assert_eq(gradmill_train(watch_context_reset(&watch, "step", 1), "chat.json", options),
                  GRADMILL_CANCELLED);
-    cr_assert_eq(gradmill_train(watch_renew(&watch, "log", 1), "chat.json", options),
+    cr_assert_eq(gradmill_train(watch_context_reset(&watch, "log", 1), "chat.json", options),
                  GRADMILL_CANCELLED);
     cr_assert_eq(watch.steps, 0);
-    success_expect(&watch, gradmill_train(watch_renew(&watch, NULL, 0), "chat.json", options));
+    success_expect(&watch,
+                   gradmill_train(watch_context_reset(&watch, NULL, 0), "chat.json", options));
     cr_assert_eq(watch.steps, 2);
     cr_assert_str_eq(text_of(&watch, "params"), hash);
     watch_end(&watch);
@@ -254,7 +255,7 @@ Test(local, a_dry_run_counts_or_names_the_faulty_line)
 {
     struct watch watch = {0};
     base_make(&watch);
-    gradmill_context *context = watch_renew(&watch, NULL, 0);
+    gradmill_context *context = watch_context_reset(&watch, NULL, 0);
     success_expect(&watch, gradmill_train(context, "chat.json", OPTIONS("dry-run")));
     cr_assert(number_of(&watch, "steps") == 3 && number_of(&watch, "tokens") == 3 * 2 * 32);
     cr_assert(number_of(&watch, "data.documents") == 12 && watch.steps == 0);
@@ -293,11 +294,11 @@ Test(local, a_text_depends_on_its_call_alone_and_can_be_cancelled)
     cr_assert_str_eq(watch.text, text_of(&watch, "text"));
     (void)snprintf(first, sizeof first, "%s", watch.text);
 
-    gradmill_context *context = watch_renew(&watch, "token", 5);
+    gradmill_context *context = watch_context_reset(&watch, "token", 5);
     cr_assert_eq(gradmill_model_generate(context, watch.model, "The dog", NULL),
                  GRADMILL_CANCELLED);
     cr_assert_eq(gradmill_record_count(gradmill_context_result(context), "tokens"), 5);
-    context = watch_renew(&watch, NULL, 0);
+    context = watch_context_reset(&watch, NULL, 0);
     success_expect(&watch, gradmill_model_generate(context, watch.model, "The fox", options));
     cr_assert_str_eq(text_of(&watch, "text"), first);
     success_expect(&watch, gradmill_model_generate(context, watch.model, "The fox",

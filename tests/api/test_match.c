@@ -6,7 +6,8 @@
 #include "eval/labels.h"
 #include "eval/match.h"
 
-static json_t *value_of(const struct gm_matching *matching, const char *content, bool reference)
+static json_t *normalized_answer(const struct gm_matching *matching, const char *content,
+                                 bool reference)
 {
     json_t *message = json_pack("{s:s}", "content", content);
     json_t *value = gm_matching_answer_normalize(matching, message, reference);
@@ -24,8 +25,8 @@ static void pairs_check(struct gm_matching matching, const char *pattern, const 
 {
     cr_assert(pattern == NULL || gm_matching_pattern_set(&matching, pattern, NULL) == GM_OK);
     for (; pairs->reference != NULL; pairs++) {
-        json_t *reference = value_of(&matching, pairs->reference, true);
-        json_t *answer = value_of(&matching, pairs->answer, false);
+        json_t *reference = normalized_answer(&matching, pairs->reference, true);
+        json_t *answer = normalized_answer(&matching, pairs->answer, false);
         cr_assert_eq(json_equal(reference, answer), pairs->matches, "\"%s\" and \"%s\"",
                      pairs->reference, pairs->answer);
         json_decref(reference);

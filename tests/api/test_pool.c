@@ -36,11 +36,11 @@ Test(pool, restarts_slow_down_until_a_run_is_steady)
     now_ms += 3600000;
     gm_restart_plan(&restart, now_ms);
     cr_assert_eq(restart.due_ms - now_ms, 200);
-    cr_assert(gm_restart_helps(137) && gm_restart_helps(4));
-    cr_assert(!gm_restart_helps(0) && !gm_restart_helps(3));
+    cr_assert(gm_restart_may_fix_exit_code(137) && gm_restart_may_fix_exit_code(4));
+    cr_assert(!gm_restart_may_fix_exit_code(0) && !gm_restart_may_fix_exit_code(3));
 }
 
-static void change_note(void *told, const struct gm_roster_change *change)
+static void roster_change_record(void *told, const struct gm_roster_change *change)
 {
     gm_text_append(told, TOLD_CHARS, "%c%s%s;", change->arrived ? '+' : '-', change->label,
                    change->why);
@@ -62,7 +62,7 @@ Test(pool, machines_with_one_key_and_label_come_and_go_singly)
             json_pack("[{s:s, s:[{s:s, s:s, s:s}, {s:s, s:s}]}]", "worker", lists[i].key,
                       "machines", "label", "pc", "activity", lists[i].first, "activity_why",
                       " stopped", "label", "pc", "activity", lists[i].second);
-        gm_roster_compare(before, after, change_note, told);
+        gm_roster_compare(before, after, roster_change_record, told);
         cr_assert(strcmp(told, lists[i].told) == 0, "list %zu: %s", i, told);
         json_decref(before);
         before = after;
@@ -77,7 +77,7 @@ Test(pool, a_machine_whose_label_becomes_known_has_neither_left_nor_arrived)
     for (int i = 0; i < 2; i++)
         lists[i] = json_pack("[{s:s, s:[{s:s, s:s}]}]", "worker", "a", "machines", "label",
                              i == 0 ? "" : "pc", "activity", "idle");
-    gm_roster_compare(lists[0], lists[1], change_note, told);
+    gm_roster_compare(lists[0], lists[1], roster_change_record, told);
     cr_assert_str_eq(told, "");
     json_decref(lists[0]);
     json_decref(lists[1]);
@@ -89,7 +89,7 @@ enum { POLL_MS = 100, MINUTE_MS = 60000, RETURN_MS = 60000 };
 
 /* Simulates a host that is silent for `length_ms` from `*now_ms` on, and returns for how long the
    broker is told to tolerate its missing heartbeats. */
-static uint64_t silence_pass(struct gm_outage *outage, uint64_t *now_ms, uint64_t length_ms)
+static uint64_t silence_simulate(struct gm_outage *outage, uint64_t *now_ms, uint64_t length_ms)
 {
     const uint64_t heard_ms = *now_ms;
     uint64_t excused_ms = 0;
@@ -106,9 +106,9 @@ Test(pool, a_cut_is_excused_before_three_heartbeats_are_missed_and_until_after_i
     struct gm_outage outage = {0};
     uint64_t now_ms = 1000;
     cr_assert_not(gm_outage_should_report(&outage, 0, MINUTE_MS), "no worker runs there");
-    cr_assert_eq(silence_pass(&outage, &now_ms, 2000), 0);
-    cr_assert_gt(silence_pass(&outage, &now_ms, 3000), 0);
-    cr_assert_geq(silence_pass(&outage, &now_ms, 5 * MINUTE_MS), 5 * MINUTE_MS - 5000);
+    cr_assert_eq(silence_simulate(&outage, &now_ms, 2000), 0);
+    cr_assert_gt(silence_simulate(&outage, &now_ms, 3000), 0);
+    cr_assert_geq(silence_simulate(&outage, &now_ms, 5 * MINUTE_MS), 5 * MINUTE_MS - 5000);
     cr_assert_geq(outage.until_ms, now_ms + 50000);
 }
 
@@ -116,7 +116,7 @@ Test(pool, a_host_that_stays_away_is_excused_only_for_its_allowance)
 {
     struct gm_outage outage = {0};
     uint64_t now_ms = 1000;
-    const uint64_t excused_ms = silence_pass(&outage, &now_ms, 600 * MINUTE_MS);
+    const uint64_t excused_ms = silence_simulate(&outage, &now_ms, 600 * MINUTE_MS);
     cr_assert(excused_ms > GM_OUTAGE_ALLOWANCE_MS - 10000 && excused_ms <= GM_OUTAGE_ALLOWANCE_MS);
 }
 
@@ -126,7 +126,7 @@ Test(pool, a_host_that_keeps_cutting_its_tunnel_stalls_only_a_fifth_of_the_time)
         struct gm_outage outage = {0};
         uint64_t now_ms = 1000, excused_ms = 0;
         for (; now_ms < 1200 * MINUTE_MS; now_ms += 1000)
-            excused_ms += silence_pass(&outage, &now_ms, cut_ms);
+            excused_ms += silence_simulate(&outage, &now_ms, cut_ms);
         cr_assert_leq(excused_ms, GM_OUTAGE_ALLOWANCE_MS + now_ms / 5);
         cr_assert_gt(excused_ms, 2 * GM_OUTAGE_ALLOWANCE_MS, "the allowance does not return");
     }

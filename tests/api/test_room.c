@@ -107,9 +107,9 @@ Test(room, a_card_keeps_to_its_own_free_memory)
 }
 
 /* Returns all RAM that the devices may take together, and stores how many got no room. */
-static uint64_t ram_claimed(const struct gm_device_info *const *devices, uint32_t count,
-                            const struct gm_room_limits *limits, uint64_t ram_bytes,
-                            uint32_t *refused)
+static uint64_t total_ram_claimed_bytes(const struct gm_device_info *const *devices, uint32_t count,
+                                        const struct gm_room_limits *limits, uint64_t ram_bytes,
+                                        uint32_t *refused)
 {
     uint64_t sum = 0;
     *refused = 0;
@@ -142,7 +142,8 @@ Test(room, every_mix_of_devices_fits_the_ram_together)
         for (uint64_t ram = 4 * GIB; ram <= 128 * GIB; ram *= 2) {
             struct gm_room_limits limits = WORKER;
             for (; limits.reserve_bytes <= 2 * GIB; limits.reserve_bytes += 2 * GIB) {
-                const uint64_t claimed = ram_claimed(devices, count, &limits, ram, &refused);
+                const uint64_t claimed =
+                    total_ram_claimed_bytes(devices, count, &limits, ram, &refused);
                 cr_assert_leq(claimed + limits.reserve_bytes + 512 * MIB, ram, "mix %u", mix);
                 cr_assert_eq(refused, 0, "mix %u", mix);
             }
@@ -155,9 +156,9 @@ Test(room, given_host_memory_comes_before_the_cpu)
     const struct gm_device_info *const devices[] = {&cpu, &card};
     struct gm_room_limits limits = {.all.host_memory_bytes = 30 * GIB, .offered = true};
     uint32_t refused;
-    cr_assert_eq(ram_claimed(devices, 2, &limits, 40 * GIB, &refused), 38 * GIB);
+    cr_assert_eq(total_ram_claimed_bytes(devices, 2, &limits, 40 * GIB, &refused), 38 * GIB);
     cr_assert_eq(refused, 0);
-    cr_assert_eq(ram_claimed(devices, 2, &limits, 31 * GIB, &refused), 30 * GIB);
+    cr_assert_eq(total_ram_claimed_bytes(devices, 2, &limits, 31 * GIB, &refused), 30 * GIB);
     cr_assert_eq(refused, 1);
     cr_assert_eq(single_device_room(&cpu, limits, 16 * GIB, 0), 15 * GIB / 2,
                  "a CPU alone still works");

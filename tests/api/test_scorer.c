@@ -14,8 +14,8 @@ enum { SEQUENCES = 24, VOCAB = 17 };
 static const atomic_bool never;
 static enum gm_profile profile = GM_PROFILE_EXACT;
 
-static struct gm_buffer *weight_draw(struct gm_device *device, const struct gm_param *param,
-                                     uint32_t *state)
+static struct gm_buffer *random_weight_new(struct gm_device *device, const struct gm_param *param,
+                                           uint32_t *state)
 {
     const uint64_t count = gm_tensor_count(&param->desc);
     float *values = gm_mem_new(count, sizeof *values);
@@ -44,7 +44,7 @@ static struct gm_scoring scoring_open(const char *config, uint64_t memory_bytes)
     gm_json_free(doc);
     struct gm_buffer **weights = gm_mem_new(model->param_count, sizeof(struct gm_buffer *));
     for (uint32_t i = 0; i < model->param_count; i++)
-        weights[i] = weight_draw(scoring.device, &model->params[i], &state);
+        weights[i] = random_weight_new(scoring.device, &model->params[i], &state);
     scoring.model = model;
     scoring.weights = weights;
     return scoring;
@@ -76,7 +76,7 @@ static void sequence_add(struct gm_scorer *scorer, uint32_t number, uint32_t pre
     gm_sample_tokens_fini(&tokens);
 }
 
-static void queue_score(struct gm_scorer *scorer)
+static void queued_sequences_score(struct gm_scorer *scorer)
 {
     struct gm_error err = {0};
     while (scorer->count > 0)
@@ -93,12 +93,12 @@ static struct gm_scorer scores_compare(const char *config, uint32_t prefix, uint
     gm_scorer_init(&scorer, &scoring);
     for (uint32_t i = 0; i < SEQUENCES; i++)
         sequence_add(&scorer, i, prefix, &together[i]);
-    queue_score(&scorer);
+    queued_sequences_score(&scorer);
     const struct gm_scorer counts = scorer;
     for (uint32_t i = 0; i < SEQUENCES; i++) {
         struct gm_score alone = {0};
         sequence_add(&scorer, i, prefix, &alone);
-        queue_score(&scorer);
+        queued_sequences_score(&scorer);
         cr_assert(alone.loss > 0 && alone.loss == together[i].loss, "%s: sequence %u: %a, not %a",
                   config, i, together[i].loss, alone.loss);
         cr_assert(alone.targets == together[i].targets && alone.right == together[i].right);

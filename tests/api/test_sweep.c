@@ -9,7 +9,7 @@
 
 /* Expands a sweep's options, and returns each job's value of `field` (or its name, for NULL),
    separated by spaces. On failure it returns the error message. */
-static const char *grid_of(const char *const *options, const char *field)
+static const char *expanded_grid_text(const char *const *options, const char *field)
 {
     static const struct gm_option table[] = {GM_SWEEP_OPTION, {NULL, NULL, NULL, NULL}};
     static const struct gm_verb_text verb = {.name = "submit", .options = table};
@@ -30,8 +30,8 @@ static const char *grid_of(const char *const *options, const char *field)
     json_decref(jobs);
     return text;
 }
-#define NAMES(...)         grid_of((const char *const[]){__VA_ARGS__, NULL}, NULL)
-#define VALUES(field, ...) grid_of((const char *const[]){__VA_ARGS__, NULL}, field)
+#define NAMES(...)         expanded_grid_text((const char *const[]){__VA_ARGS__, NULL}, NULL)
+#define VALUES(field, ...) expanded_grid_text((const char *const[]){__VA_ARGS__, NULL}, field)
 
 Test(sweep, the_last_field_varies_fastest)
 {
@@ -89,8 +89,9 @@ Test(sweep, the_shares_follow_the_quotes_and_add_up_to_the_budget)
         uint64_t sum = 0;
         cr_assert_eq(gm_sweep_budget_divide(&total, budgets[b], "", NULL), GM_OK);
         for (size_t i = 0; i < total.count; i++)
-            sum += gm_sweep_job_nano(total.parts[i].job, "budget");
-        const double middle = (double)gm_sweep_job_nano(total.parts[1].job, "budget") / (double)sum;
+            sum += gm_sweep_job_field_nano(total.parts[i].job, "budget");
+        const double middle =
+            (double)gm_sweep_job_field_nano(total.parts[1].job, "budget") / (double)sum;
         cr_assert(sum == budgets[b] && middle > 0.59 && middle < 0.61);
     }
     for (size_t i = 0; i < total.count; i++)

@@ -33,7 +33,7 @@ static void check(bool holds, const char *what, int line)
     _Exit(1);
 }
 
-static void fork_count(void)
+static void fork_count_increment(void)
 {
     forks++;
 }
@@ -163,7 +163,7 @@ int main(int argc, char **argv)
     const pid_t child = fork();
     if (child == 0)
         _exit(42);
-    CHECK(pthread_atfork(fork_count, NULL, NULL) == 0);
+    CHECK(pthread_atfork(fork_count_increment, NULL, NULL) == 0);
 
     /* This worker has been paused by its owner, which must block neither another worker nor
        training. */

@@ -76,7 +76,7 @@ static enum gm_challenge_kind kind_of(uint32_t challenge)
 
 /* ---- what a cheater earns ---- */
 
-static double income(double caught, double spared)
+static double expected_cheat_income(double caught, double spared)
 {
     return pow(1 - caught, 1 + HELD) / (1 - spared + 1e-9);
 }
@@ -117,7 +117,7 @@ static bool cheat_is_unprofitable(struct game *g, struct play *play)
     bool holds = true;
     play->income = 0;
     for (size_t r = 0; r < sizeof REPLAYS / sizeof *REPLAYS; r++) {
-        double earns = income(caught + (1 - caught) * REPLAYS[r], play->spared);
+        double earns = expected_cheat_income(caught + (1 - caught) * REPLAYS[r], play->spared);
         play->income = earns > play->income ? earns : play->income;
     }
     if (play->spared == 0)
@@ -166,7 +166,7 @@ static bool single_cheats_play(struct game *g, struct play *firsts)
     return holds;
 }
 
-static struct idle_lie any_lie(const struct game *g, struct gm_draw *draw)
+static struct idle_lie random_lie(const struct game *g, struct gm_draw *draw)
 {
     struct idle_lie lie = {.state = gm_draw_range(draw, 0, 1) == 0 ? IDLE_ZEROS : IDLE_KNOWN};
     lie.iteration = gm_draw_range(draw, 0, g->iterations - 1);
@@ -184,8 +184,8 @@ static bool cheat_pairs_play(struct game *g, const struct play *firsts)
     bool holds = true;
     for (int i = 0; i < PAIRS; i++) {
         struct play play = {.count = 2, .extent = i % 4 == 3 ? SHOWS_HALF : SHOWS_WHOLE};
-        play.lies[0] = i % 2 == 0 ? any_lie(g, &draw) : firsts[i / 2 % FIRSTS].lies[0];
-        play.lies[1] = any_lie(g, &draw);
+        play.lies[0] = i % 2 == 0 ? random_lie(g, &draw) : firsts[i / 2 % FIRSTS].lies[0];
+        play.lies[1] = random_lie(g, &draw);
         holds = cheat_is_unprofitable(g, &play) && holds;
     }
     return holds;
@@ -193,7 +193,7 @@ static bool cheat_pairs_play(struct game *g, const struct play *firsts)
 
 /* Scales down attention's cost. It is paid and audited by its full shape, but a worker computes
    only the fraction `unmasked`. */
-static void attention_mask(struct game *g, double unmasked)
+static void attention_cost_scale(struct game *g, double unmasked)
 {
     for (uint32_t n = 0; n < g->program->node_count; n++) {
         const enum gm_op op = g->program->nodes[n].op;
@@ -204,8 +204,9 @@ static void attention_mask(struct game *g, double unmasked)
     }
 }
 
-static bool game_play_by(enum gm_challenge_draw draw, const char *name,
-                         const struct gm_program *program, uint64_t iterations, double unmasked)
+static bool cheats_simulate_with(enum gm_challenge_draw draw, const char *name,
+                                 const struct gm_program *program, uint64_t iterations,
+                                 double unmasked)
 {
     struct game g = {.name = name, .program = program, .iterations = iterations};
     struct play firsts[FIRSTS + 1] = {0};
@@ -214,7 +215,7 @@ static bool game_play_by(enum gm_challenge_draw draw, const char *name,
     if (!holds || g.view.record_count == 0)
         return holds;
     idle_init(&g.idle, &g.view, iterations);
-    attention_mask(&g, unmasked);
+    attention_cost_scale(&g, unmasked);
     shown_init(&g.shown, &g.view, iterations, CHALLENGES);
     for (uint32_t i = 0; i < CHALLENGES && holds; i++)
         holds = shown_draw(&g.shown, i, kind_of(i), draw, &err) == GM_OK;
@@ -231,27 +232,27 @@ static bool game_play_by(enum gm_challenge_draw draw, const char *name,
     return holds;
 }
 
-static bool game_play(const char *name, const struct gm_program *program, uint64_t iterations)
+static bool cheats_simulate(const char *name, const struct gm_program *program, uint64_t iterations)
 {
-    return game_play_by(GM_CHALLENGE_BY_TRAIL, name, program, iterations, 1);
+    return cheats_simulate_with(GM_CHALLENGE_BY_TRAIL, name, program, iterations, 1);
 }
 
 /* ---- programs ---- */
 
-static bool setup_play(struct gm_training_setup setup)
+static bool setup_cheats_simulate(struct gm_training_setup setup)
 {
     struct gm_training training;
     struct gm_error err = {.text = ""};
     bool holds = gm_training_init(&training, &setup, 1, &err) == GM_OK;
     if (holds)
-        holds = game_play(setup.name, training.programs[GM_TRAINING_GRAD_A], 1);
+        holds = cheats_simulate(setup.name, training.programs[GM_TRAINING_GRAD_A], 1);
     gm_training_fini(&training);
     return holds;
 }
 
 /* Returns four layers of Qwen3.5-0.8B with a small vocabulary. The delta rule has its largest share
    of the work in this model, so faking its gates saves the most here. */
-static struct gm_training_setup delta_model(void)
+static struct gm_training_setup delta_rule_model_setup(void)
 {
     struct gm_training_setup setup = gm_training_setups[0];
     setup.name = "Qwen3.5, 4 layers";
@@ -265,7 +266,7 @@ static struct gm_training_setup delta_model(void)
 }
 
 /* Tries the cheats on a DPO task, with a copy of the model as the reference. */
-static bool dpo_play(struct gm_training_setup setup)
+static bool dpo_cheats_simulate(struct gm_training_setup setup)
 {
     struct gm_training training;
     struct gm_program *program = NULL;
@@ -275,7 +276,7 @@ static bool dpo_play(struct gm_training_setup setup)
         gm_training_init(&training, &setup, 1, NULL) == GM_OK &&
         gm_train_loss_program(training.model, &(struct gm_dpo){.beta = 0.1, .reference_copy = true},
                               GM_LOSS_WITH_GRADIENTS, 1, setup.seq, &program, NULL) == GM_OK &&
-        game_play(name, program, 1);
+        cheats_simulate(name, program, 1);
     gm_program_free(program);
     gm_training_fini(&training);
     return holds;
@@ -283,7 +284,7 @@ static bool dpo_play(struct gm_training_setup setup)
 
 /* Tries the cheats on an adapter under the profile int8/1, where attention and the adapter make up
    more of the pay. */
-static bool int8_play(struct gm_training_setup setup)
+static bool int8_cheats_simulate(struct gm_training_setup setup)
 {
     struct gm_training training;
     char name[48];
@@ -291,7 +292,7 @@ static bool int8_play(struct gm_training_setup setup)
     bool holds = gm_training_init(&training, &setup, 1, NULL) == GM_OK;
     if (holds)
         scene_adapt(&training, 16, GM_PROFILE_INT8);
-    holds = holds && game_play(name, training.programs[GM_TRAINING_GRAD_A], 1);
+    holds = holds && cheats_simulate(name, training.programs[GM_TRAINING_GRAD_A], 1);
     gm_training_fini(&training);
     return holds;
 }
@@ -299,17 +300,17 @@ static bool int8_play(struct gm_training_setup setup)
 /* Tries the cheats on an adapter for a mixture of frozen experts, with the shapes of a published
    model. Faking the router's logits or choice forges routes, and zeros for an expert's rows skip
    that expert. */
-static bool experts_play(const char *name, const char *config, enum gm_profile profile,
-                         enum gm_challenge_draw draw)
+static bool moe_cheats_simulate(const char *name, const char *config, enum gm_profile profile,
+                                enum gm_challenge_draw draw)
 {
     struct gm_program *program = shape_program(&(struct shape){config, 1, 1024, 16, GM_DTYPE_NF4});
     gm_program_profile_set(program, profile);
-    const bool holds = game_play_by(draw, name, program, 1, 1);
+    const bool holds = cheats_simulate_with(draw, name, program, 1, 1);
     gm_program_free(program);
     return holds;
 }
 
-static bool mixtures_play(void)
+static bool all_moe_cheats_simulate(void)
 {
     static const char granite[] =
         "{\"model_type\":\"granitemoe\",\"vocab_size\":4096,\"hidden_size\":1024,"
@@ -321,18 +322,21 @@ static bool mixtures_play(void)
         "\"intermediate_size\":2112,\"num_hidden_layers\":2,\"num_attention_heads\":16,"
         "\"hidden_size_per_layer_input\":0,\"enable_moe_block\":true,\"num_experts\":128,"
         "\"top_k_experts\":8,\"moe_intermediate_size\":704,\"final_logit_softcapping\":30}";
-    bool holds = experts_play("Granite MoE", granite, GM_PROFILE_EXACT, GM_CHALLENGE_BY_TRAIL);
+    bool holds =
+        moe_cheats_simulate("Granite MoE", granite, GM_PROFILE_EXACT, GM_CHALLENGE_BY_TRAIL);
     holds =
-        experts_play("Granite MoE, int8", granite, GM_PROFILE_INT8, GM_CHALLENGE_BY_TRAIL) && holds;
+        moe_cheats_simulate("Granite MoE, int8", granite, GM_PROFILE_INT8, GM_CHALLENGE_BY_TRAIL) &&
+        holds;
     /* With a head size of 512, attention's dk and dv are large sums that only
        GM_CHALLENGE_BY_OUTPUTS samples. A worker that lacks that kind of challenge has half of its
        results replayed instead. */
-    return experts_play("Gemma 4 26B", gemma, GM_PROFILE_EXACT, GM_CHALLENGE_BY_OUTPUTS) && holds;
+    return moe_cheats_simulate("Gemma 4 26B", gemma, GM_PROFILE_EXACT, GM_CHALLENGE_BY_OUTPUTS) &&
+           holds;
 }
 
 /* Tries the cheats on attention that masks early keys, through packed rows, a sliding window, or
    both. */
-static bool masked_play(const char *name, const char *config, bool packed)
+static bool masked_cheats_simulate(const char *name, const char *config, bool packed)
 {
     struct gm_training_setup setup = gm_training_setups[0];
     struct gm_training training;
@@ -342,7 +346,7 @@ static bool masked_play(const char *name, const char *config, bool packed)
     if (holds)
         training.model->packed = packed;
     holds = holds && gm_train_grad_program(training.model, 2, 1024, &program, NULL) == GM_OK &&
-            game_play(name, program, 1);
+            cheats_simulate(name, program, 1);
     gm_program_free(program);
     gm_training_fini(&training);
     return holds;
@@ -356,7 +360,7 @@ static bool masked_play(const char *name, const char *config, bool packed)
 /* Tries the cheats on packed batches: one row of 4,096 tokens in samples of only 64, samples that
    share most of their tokens, and pairs that share their prompts. Attention over the repeated
    tokens does not count as work either. */
-static bool batches_play(struct gm_training_setup setup, bool adapter)
+static bool packed_cheats_simulate(struct gm_training_setup setup, bool adapter)
 {
     static const struct gm_packed_shape shapes[] = {{1, 4096, 0, 0, 64, 0},
                                                     {1, 4096, 1024, 0, 64, 0},
@@ -378,8 +382,8 @@ static bool batches_play(struct gm_training_setup setup, bool adapter)
         holds =
             gm_train_packed_program(training.model, shapes[i].pairs > 0 ? &dpo : NULL,
                                     GM_LOSS_WITH_GRADIENTS, &shapes[i], &program, NULL) == GM_OK &&
-            game_play_by(GM_CHALLENGE_BY_OUTPUTS, name, program, 1,
-                         (double)shapes[i].longest / shapes[i].length) &&
+            cheats_simulate_with(GM_CHALLENGE_BY_OUTPUTS, name, program, 1,
+                                 (double)shapes[i].longest / shapes[i].length) &&
             holds;
         gm_program_free(program);
     }
@@ -393,7 +397,7 @@ static bool batches_play(struct gm_training_setup setup, bool adapter)
 static bool cheap_tokens_play(const char *name, const struct gm_recipe *recipe,
                               const struct gm_recipe_programs *programs)
 {
-    const struct gm_feed_cost cost = gm_feed_cost(recipe, programs);
+    const struct gm_feed_cost cost = gm_feed_cost_compute(recipe, programs);
     double best = 0, usual = 0;
     for (uint32_t shards = 0; shards <= 8; shards++) {
         const struct gm_feed feed = {.shard_count = shards, .rollout_count = 8};
@@ -421,8 +425,8 @@ static bool grpo_shapes_play(const char *model_name, const struct gm_model *mode
     const bool holds =
         gm_train_short_rollout_program(model, sampling, 4, seq, seq / 4, &check, NULL) == GM_OK &&
         gm_train_shared_program(model, 1, &shape, &update, NULL) == GM_OK &&
-        game_play(names[0], check, 1) &&
-        game_play_by(GM_CHALLENGE_BY_OUTPUTS, names[1], update, 1, 1.0 / shape.rows);
+        cheats_simulate(names[0], check, 1) &&
+        cheats_simulate_with(GM_CHALLENGE_BY_OUTPUTS, names[1], update, 1, 1.0 / shape.rows);
     gm_program_free(check);
     gm_program_free(update);
     return holds;
@@ -444,8 +448,8 @@ static bool grpo_play(struct gm_training_setup setup)
                  gm_train_weighted_program(training.model, 1, 1, setup.seq, &programs.gradient,
                                            NULL) == GM_OK;
     programs.update = training.programs[GM_TRAINING_UPDATE];
-    holds = holds && game_play(names[0], programs.evaluate, 1) &&
-            game_play(names[1], programs.gradient, 1) &&
+    holds = holds && cheats_simulate(names[0], programs.evaluate, 1) &&
+            cheats_simulate(names[1], programs.gradient, 1) &&
             cheap_tokens_play(names[1], &recipe, &programs);
     holds = holds && grpo_shapes_play(setup.name, training.model, &sampling);
     gm_program_free(programs.evaluate);
@@ -454,7 +458,7 @@ static bool grpo_play(struct gm_training_setup setup)
     return holds;
 }
 
-static bool random_play(uint64_t seed)
+static bool fuzzed_cheats_simulate(uint64_t seed)
 {
     const struct gm_program_gen_options options = {
         .seed = seed, .op_count = 10 + (uint32_t)seed % 60, .elements_max = 3000};
@@ -464,12 +468,12 @@ static bool random_play(uint64_t seed)
     if (gm_program_gen(&options, &program, &err) != GM_OK)
         return false;
     (void)snprintf(name, sizeof name, "random program %llu", (unsigned long long)seed);
-    bool holds = game_play(name, program, 1 + seed % ITERATIONS_MAX);
+    bool holds = cheats_simulate(name, program, 1 + seed % ITERATIONS_MAX);
     gm_program_free(program);
     return holds;
 }
 
-static bool graphs_play(void)
+static bool graph_cheats_simulate(void)
 {
     static const struct {
         const char *name;
@@ -484,13 +488,13 @@ static bool graphs_play(void)
     bool holds = true;
     for (size_t i = 0; i < sizeof graphs / sizeof *graphs; i++) {
         struct gm_program *program = graph_program(&graphs[i].graph, 4);
-        holds = game_play(graphs[i].name, program, 1) && holds;
+        holds = cheats_simulate(graphs[i].name, program, 1) && holds;
         gm_program_free(program);
     }
     return holds;
 }
 
-static bool job_play(const char *folder, uint64_t samples)
+static bool job_cheats_simulate(const char *folder, uint64_t samples)
 {
     struct gm_model *model = NULL;
     struct gm_program *program = NULL;
@@ -504,8 +508,9 @@ static bool job_play(const char *folder, uint64_t samples)
     /* Both kinds of challenge are played, since a shard's audit also samples tiles of the outputs,
        and most audits of a segment do not. */
     const enum gm_challenge_draw trail = gm_challenge_draw_make(GM_CHALLENGE_BY_TRAIL, true);
-    bool holds = made && game_play_by(trail, "by the trail", program, 1, 1);
-    holds = made && game_play_by(GM_CHALLENGE_NEWEST, "with the outputs", program, 1, 1) && holds;
+    bool holds = made && cheats_simulate_with(trail, "by the trail", program, 1, 1);
+    holds = made && cheats_simulate_with(GM_CHALLENGE_NEWEST, "with the outputs", program, 1, 1) &&
+            holds;
     gm_program_free(program);
     gm_model_free(model);
     return holds;
@@ -514,29 +519,29 @@ static bool job_play(const char *folder, uint64_t samples)
 int main(int argc, char **argv)
 {
     if (argc == 4 && strcmp(argv[1], "--job") == 0)
-        return job_play(argv[2], strtoull(argv[3], NULL, 10)) ? 0 : 1;
+        return job_cheats_simulate(argv[2], strtoull(argv[3], NULL, 10)) ? 0 : 1;
     uint64_t programs = argc > 1 ? strtoull(argv[1], NULL, 10) : PROGRAMS_DEFAULT;
     uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
-    bool holds = graphs_play();
+    bool holds = graph_cheats_simulate();
     for (uint32_t i = 0; i < 2 * PEOPLES_MODELS; i++)
-        holds = batches_play(realistic_model_setup(i / 2), i % 2 == 1) && holds;
+        holds = packed_cheats_simulate(realistic_model_setup(i / 2), i % 2 == 1) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
         holds = grpo_play(realistic_model_setup(i)) && holds;
-    holds = mixtures_play() && holds;
-    holds = masked_play("packed", MISTRAL(null), true) && holds;
-    holds = masked_play("window", MISTRAL(256), false) && holds;
-    holds = masked_play("packed, window", MISTRAL(256), true) && holds;
-    holds = setup_play(delta_model()) && holds;
+    holds = all_moe_cheats_simulate() && holds;
+    holds = masked_cheats_simulate("packed", MISTRAL(null), true) && holds;
+    holds = masked_cheats_simulate("window", MISTRAL(256), false) && holds;
+    holds = masked_cheats_simulate("packed, window", MISTRAL(256), true) && holds;
+    holds = setup_cheats_simulate(delta_rule_model_setup()) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
-        holds = dpo_play(realistic_model_setup(i)) && holds;
+        holds = dpo_cheats_simulate(realistic_model_setup(i)) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
-        holds = int8_play(realistic_model_setup(i)) && holds;
+        holds = int8_cheats_simulate(realistic_model_setup(i)) && holds;
     for (uint32_t i = 0; i < gm_training_setup_count; i++)
-        holds = setup_play(gm_training_setups[i]) && holds;
+        holds = setup_cheats_simulate(gm_training_setups[i]) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
-        holds = setup_play(realistic_model_setup(i)) && holds;
+        holds = setup_cheats_simulate(realistic_model_setup(i)) && holds;
     for (uint64_t i = 0; i < programs; i++)
-        holds = random_play(seed + i) && holds;
+        holds = fuzzed_cheats_simulate(seed + i) && holds;
     const double gain = segment_game_worst(1);
     (void)printf("segments: the best liar gains %.6f steps\n", gain);
     return holds && gain < 1e-6 ? 0 : 1;

@@ -43,7 +43,7 @@ static uint32_t find_op(const struct gm_program *program, enum gm_op op, uint32_
     }
 }
 
-static void give_zeros(struct gm_program *program, uint32_t at)
+static void node_replace_with_zeros(struct gm_program *program, uint32_t at)
 {
     struct gm_node *node = &program->nodes[at];
     const struct gm_tensor_desc *desc = &program->values[node->output_first];
@@ -55,7 +55,7 @@ static void give_zeros(struct gm_program *program, uint32_t at)
     memcpy(node->dims, desc->dims, sizeof node->dims);
 }
 
-static void another_activation(struct cheat_case *c)
+static void activation_replace(struct cheat_case *c)
 {
     struct gm_program *other = cheat_other_program(c);
     replace_op(other, GM_OP_GELU_TANH, GM_OP_GELU);
@@ -76,36 +76,36 @@ static void keys_as_values_use(struct cheat_case *c)
 }
 
 /* Zeroes the sum of the token and position embeddings, on which all later values depend. */
-static void no_embedding(struct cheat_case *c)
+static void embedding_zero_out(struct cheat_case *c)
 {
     struct gm_program *other = cheat_other_program(c);
-    give_zeros(other, find_op(other, GM_OP_ADD, 0));
+    node_replace_with_zeros(other, find_op(other, GM_OP_ADD, 0));
 }
 
-static void no_last_gradient(struct cheat_case *c)
+static void last_gradient_zero_out(struct cheat_case *c)
 {
     struct gm_program *other = cheat_other_program(c);
-    give_zeros(other, find_op(other, GM_OP_LAYERNORM_GRAD_X, 0));
+    node_replace_with_zeros(other, find_op(other, GM_OP_LAYERNORM_GRAD_X, 0));
 }
 
 static void no_embedding_or_last_gradient(struct cheat_case *c)
 {
-    no_embedding(c);
-    give_zeros(c->other, find_op(c->other, GM_OP_LAYERNORM_GRAD_X, 0));
+    embedding_zero_out(c);
+    node_replace_with_zeros(c->other, find_op(c->other, GM_OP_LAYERNORM_GRAD_X, 0));
 }
 
-static void no_first_layer(struct cheat_case *c)
+static void first_layer_zero_out(struct cheat_case *c)
 {
     enum { PRODUCTS = 4 };
     struct gm_program *other = cheat_other_program(c);
     for (uint32_t i = 0; i < PRODUCTS; i++)
-        give_zeros(other, find_op(other, GM_OP_MATMUL, 0));
+        node_replace_with_zeros(other, find_op(other, GM_OP_MATMUL, 0));
 }
 
 /* ---- cheats that run the right program on wrong inputs ---- */
 
 /* Changes the dataset's tokens, as if the worker had computed another shard. */
-static void another_shard(struct cheat_case *c)
+static void shard_tokens_alter(struct cheat_case *c)
 {
     struct scene_blob *data = scene_fake(c->scene, gm_program_input_find(c->program, "x"));
     for (uint64_t i = 0; i < data->size_bytes; i += 2)
@@ -128,7 +128,7 @@ static void first_sample_repeat(struct cheat_case *c)
 
 /* Flips the lowest bit that bf16 keeps of each weight. A smaller change would vanish under the
    tensor core profiles, which round to bf16. */
-static void stale_weights(struct cheat_case *c)
+static void weight_bits_flip(struct cheat_case *c)
 {
     struct scene_blob *weights = scene_fake(c->scene, 1);
     for (uint64_t i = 0; i < weights->size_bytes; i += 4)
@@ -159,8 +159,8 @@ static float *output_value(const struct cheat_case *c, uint32_t j, uint64_t *cou
     return scene_value(c->scene, 0, value);
 }
 
-static void each_gradient(struct cheat_case *c, const char *prefix,
-                          float (*change)(float, uint64_t))
+static void gradients_transform(struct cheat_case *c, const char *prefix,
+                                float (*change)(float, uint64_t))
 {
     for (uint32_t j = FIRST_GRADIENT; j < c->program->output_count; j++) {
         uint64_t count;
@@ -172,19 +172,19 @@ static void each_gradient(struct cheat_case *c, const char *prefix,
     }
 }
 
-static float zero(float x, uint64_t i)
+static float element_to_zero(float x, uint64_t i)
 {
     (void)x, (void)i;
     return 0;
 }
 
-static float random_like(float x, uint64_t i)
+static float element_to_noise(float x, uint64_t i)
 {
     (void)x;
     return (float)((double)(i * 2654435761u % 1000003) / 1000003.0 - 0.5) * 1e-3f;
 }
 
-static float scaled(float x, uint64_t i)
+static float element_scale(float x, uint64_t i)
 {
     (void)i;
     return 1.01f * x;
@@ -192,12 +192,12 @@ static float scaled(float x, uint64_t i)
 
 static void zero_gradients(struct cheat_case *c)
 {
-    each_gradient(c, "", zero);
+    gradients_transform(c, "", element_to_zero);
 }
 
 void cheat_noise(struct cheat_case *c)
 {
-    each_gradient(c, "", random_like);
+    gradients_transform(c, "", element_to_noise);
 }
 
 /* Puts noise in every tenth 16 x 16 chunk, counted across all gradients. */
@@ -215,7 +215,7 @@ void cheat_noise_in_a_tenth(struct cheat_case *c)
                                              i % layout.columns / GM_TILE_SIDE
                                        : i / (GM_TILE_BYTES / sizeof *data);
             if ((number + chunk) % 10 == 0)
-                data[i] = random_like(data[i], i);
+                data[i] = element_to_noise(data[i], i);
         }
         number += layout.tile_count;
     }
@@ -247,18 +247,18 @@ void cheat_noise_in_backward_matmul(struct cheat_case *c)
     noise_in_matmul(c, find_op(c->program, GM_OP_CROSS_ENTROPY_GRAD, 0));
 }
 
-static void scaled_gradients(struct cheat_case *c)
+static void gradients_scale(struct cheat_case *c)
 {
-    each_gradient(c, "", scaled);
+    gradients_transform(c, "", element_scale);
 }
 
-static void short_backward_pass(struct cheat_case *c)
+static void backward_pass_truncate(struct cheat_case *c)
 {
-    each_gradient(c, "transformer.h.0.", zero);
-    each_gradient(c, "h.0.", zero);
+    gradients_transform(c, "transformer.h.0.", element_to_zero);
+    gradients_transform(c, "h.0.", element_to_zero);
 }
 
-static void exchanged_gradients(struct cheat_case *c)
+static void two_gradients_swap(struct cheat_case *c)
 {
     const struct gm_program *p = c->program;
     uint32_t first = FIRST_GRADIENT;
@@ -278,7 +278,7 @@ static void exchanged_gradients(struct cheat_case *c)
     }
 }
 
-static void one_element(struct cheat_case *c)
+static void one_element_corrupt(struct cheat_case *c)
 {
     uint64_t count;
     uint32_t last = c->program->output_count - 1;
@@ -288,7 +288,7 @@ static void one_element(struct cheat_case *c)
 }
 
 /* Imitates a pass in bfloat16, by cutting the precision of the matmuls' and other heavy results. */
-static void low_precision(struct cheat_case *c)
+static void results_truncate_to_bf16(struct cheat_case *c)
 {
     for (uint32_t n = 0; n < c->program->node_count; n++) {
         const struct gm_node *node = &c->program->nodes[n];
@@ -302,23 +302,23 @@ static void low_precision(struct cheat_case *c)
 }
 
 const struct cheat cheats[] = {
-    {"low precision pass", "convnet", low_precision},
-    {"another shard's trace", "gpt2", another_shard},
+    {"low precision pass", "convnet", results_truncate_to_bf16},
+    {"another shard's trace", "gpt2", shard_tokens_alter},
     {"the last step's trace", "gpt2", other_step_values_reuse},
     {"all samples taken for the first", "gpt2", first_sample_repeat},
-    {"zeros for the embedding", "gpt2", no_embedding},
-    {"zeros for the final norm's gradient", "gpt2", no_last_gradient},
+    {"zeros for the embedding", "gpt2", embedding_zero_out},
+    {"zeros for the final norm's gradient", "gpt2", last_gradient_zero_out},
     {"both zeros", "gpt2", no_embedding_or_last_gradient},
-    {"a layer left out", "gpt2", no_first_layer},
-    {"another activation", "gpt2", another_activation},
-    {"scaled gradients", "mlp", scaled_gradients},
+    {"a layer left out", "gpt2", first_layer_zero_out},
+    {"another activation", "gpt2", activation_replace},
+    {"scaled gradients", "mlp", gradients_scale},
     {"random gradients", "llama", cheat_noise},
     {"zero gradients", "gpt2", zero_gradients},
-    {"truncated backward pass", "gpt2", short_backward_pass},
-    {"two layers' gradients exchanged", "gpt2", exchanged_gradients},
-    {"stale weights of one layer", "mlp", stale_weights},
+    {"truncated backward pass", "gpt2", backward_pass_truncate},
+    {"two layers' gradients exchanged", "gpt2", two_gradients_swap},
+    {"stale weights of one layer", "mlp", weight_bits_flip},
     {"keys and values exchanged", "llama", keys_as_values_use},
-    {"one altered element", "mlp", one_element},
+    {"one altered element", "mlp", one_element_corrupt},
     {"noise in a tenth of the chunks", "llama", cheat_noise_in_a_tenth},
     {"LoRA: random gradients", "gpt2+lora", cheat_noise},
     {"LoRA: noise in a tenth of the chunks", "llama+lora", cheat_noise_in_a_tenth},

@@ -43,42 +43,42 @@ static uint32_t tensor_count(const struct writer *w)
     return w->counts[PARAMETERS] + w->counts[FROZEN];
 }
 
-static uint32_t vector(struct writer *w, char start, int size)
+static uint32_t weight_vector_add(struct writer *w, char start, int size)
 {
     return add(w, w->weights, "\"%c%u\",[%d]", start, tensor_count(w), size);
 }
 
-static uint32_t matrix(struct writer *w, enum list list, char start, int rows, int cols)
+static uint32_t weight_matrix_add(struct writer *w, enum list list, char start, int rows, int cols)
 {
     return add(w, list, "\"%c%u\",[%d,%d]", start, tensor_count(w), rows, cols);
 }
 
-static uint32_t linear(struct writer *w, uint32_t x, char start, int in, int out)
+static uint32_t linear_layer_add(struct writer *w, uint32_t x, char start, int in, int out)
 {
-    const uint32_t weight = matrix(w, w->weights, start, out, in);
-    const uint32_t bias = vector(w, start == 'z' ? 'z' : 'b', out);
+    const uint32_t weight = weight_matrix_add(w, w->weights, start, out, in);
+    const uint32_t bias = weight_vector_add(w, start == 'z' ? 'z' : 'b', out);
     return NODE(w, "matmul", "[%u,%u,%u],[0,1,0]", x, weight, bias);
 }
 
-static uint32_t adapted(struct writer *w, uint32_t x)
+static uint32_t lora_linear_add(struct writer *w, uint32_t x)
 {
-    const uint32_t y = linear(w, x, 'w', WIDTH, WIDTH);
+    const uint32_t y = linear_layer_add(w, x, 'w', WIDTH, WIDTH);
     if (!w->graph->lora)
         return y;
-    x = NODE(w, "matmul", "[%u,%u],[0,1,0]", x, matrix(w, PARAMETERS, 'w', RANK, WIDTH));
-    x = NODE(w, "matmul", "[%u,%u],[0,1,0]", x, matrix(w, PARAMETERS, 'z', WIDTH, RANK));
+    x = NODE(w, "matmul", "[%u,%u],[0,1,0]", x, weight_matrix_add(w, PARAMETERS, 'w', RANK, WIDTH));
+    x = NODE(w, "matmul", "[%u,%u],[0,1,0]", x, weight_matrix_add(w, PARAMETERS, 'z', WIDTH, RANK));
     return NODE(w, "add", "[%u,%u]", y, x);
 }
 
 static uint32_t norm_of_sum(struct writer *w, uint32_t a, uint32_t b)
 {
-    const uint32_t gain = vector(w, 'g', WIDTH);
-    const uint32_t bias = vector(w, 'b', WIDTH);
+    const uint32_t gain = weight_vector_add(w, 'g', WIDTH);
+    const uint32_t bias = weight_vector_add(w, 'b', WIDTH);
     const uint32_t sum = NODE(w, "add", "[%u,%u]", a, b);
     return NODE(w, "layernorm", "[%u,%u,%u],[1e-12]", sum, gain, bias);
 }
 
-static uint32_t head_fill(struct writer *w, int value)
+static uint32_t mask_columns_fill(struct writer *w, int value)
 {
     return NODE(w, "fill", "[],[%d],[[0,%d],%d]", value, T * HEADS, MASK_COLS);
 }
@@ -98,31 +98,31 @@ static uint32_t masked_attention_add(struct writer *w, uint32_t q, uint32_t k, u
     uint32_t mask = NODE(w, "reshape", "[%u],[],[[0,%d],1]", w->scores, T);
     mask = NODE(w, "matmul", "[%u,%u],[0,0,0]", mask, ones);
     mask = NODE(w, "reshape", "[%u],[],[[0,%d],%d]", mask, T * HEADS, MASK_COLS);
-    q = heads_widen(w, q, head_fill(w, 1));
+    q = heads_widen(w, q, mask_columns_fill(w, 1));
     k = heads_widen(w, k, mask);
-    v = heads_widen(w, v, head_fill(w, 0));
+    v = heads_widen(w, v, mask_columns_fill(w, 0));
     uint32_t o = NODE(w, "attention", "[%u,%u,%u],[%d,%d,0,0.18]", q, k, v, HEADS, HEADS);
     o = NODE(w, "reshape", "[%u],[],[[0,%d],%d]", o, T * HEADS, HEAD + MASK_COLS);
     o = NODE(w, "slice_cols", "[%u],[0,%d]", o, HEAD);
     return NODE(w, "reshape", "[%u],[],[[0,1],%d,%d]", o, T, WIDTH);
 }
 
-static uint32_t heads_first(struct writer *w, uint32_t x)
+static uint32_t heads_first_permute(struct writer *w, uint32_t x)
 {
     return NODE(w, "permute", "[%u],[%d,%d,%d],[[0,1],%d,%d,%d]", x, T, HEADS, HEAD, HEADS, T,
                 HEAD);
 }
 
-static uint32_t handwritten(struct writer *w, uint32_t q, uint32_t k, uint32_t v)
+static uint32_t unfused_attention_add(struct writer *w, uint32_t q, uint32_t k, uint32_t v)
 {
     const uint32_t row = NODE(w, "reshape", "[%u],[],[[0,%d]]", w->scores, T);
     uint32_t mask = NODE(w, "fill", "[],[0],[%d,[0,%d]]", HEADS * T, T);
     mask = NODE(w, "add_row", "[%u,%u]", mask, row);
     mask =
         NODE(w, "permute", "[%u],[%d,[0,1],%d],[[0,1],%d,%d,%d]", mask, HEADS * T, T, HEADS, T, T);
-    q = heads_first(w, q);
-    k = heads_first(w, k);
-    v = heads_first(w, v);
+    q = heads_first_permute(w, q);
+    k = heads_first_permute(w, k);
+    v = heads_first_permute(w, v);
     uint32_t x = NODE(w, "matmul", "[%u,%u],[0,1,1]", q, k);
     x = NODE(w, "scale", "[%u],[0.18]", x);
     x = NODE(w, "add", "[%u,%u]", x, mask);
@@ -131,19 +131,19 @@ static uint32_t handwritten(struct writer *w, uint32_t q, uint32_t k, uint32_t v
     return NODE(w, "permute", "[%u],[%d,%d,%d],[[0,1],%d,%d]", x, HEADS, T, HEAD, T, WIDTH);
 }
 
-static uint32_t layer(struct writer *w, uint32_t x)
+static uint32_t encoder_layer_add(struct writer *w, uint32_t x)
 {
-    const uint32_t q = adapted(w, x);
-    const uint32_t k = linear(w, x, 'w', WIDTH, WIDTH);
-    const uint32_t v = adapted(w, x);
-    uint32_t y =
-        (w->graph->body == GRAPH_HANDWRITTEN ? handwritten : masked_attention_add)(w, q, k, v);
-    x = norm_of_sum(w, x, linear(w, y, 'w', WIDTH, WIDTH));
-    y = NODE(w, "gelu", "[%u]", linear(w, x, 'w', WIDTH, 4 * WIDTH));
-    return norm_of_sum(w, x, linear(w, y, 'w', 4 * WIDTH, WIDTH));
+    const uint32_t q = lora_linear_add(w, x);
+    const uint32_t k = linear_layer_add(w, x, 'w', WIDTH, WIDTH);
+    const uint32_t v = lora_linear_add(w, x);
+    uint32_t y = (w->graph->body == GRAPH_HANDWRITTEN ? unfused_attention_add
+                                                      : masked_attention_add)(w, q, k, v);
+    x = norm_of_sum(w, x, linear_layer_add(w, y, 'w', WIDTH, WIDTH));
+    y = NODE(w, "gelu", "[%u]", linear_layer_add(w, x, 'w', WIDTH, 4 * WIDTH));
+    return norm_of_sum(w, x, linear_layer_add(w, y, 'w', 4 * WIDTH, WIDTH));
 }
 
-static uint32_t pooled(struct writer *w, uint32_t x)
+static uint32_t pooling_add(struct writer *w, uint32_t x)
 {
     if (!w->graph->mean) {
         x = NODE(w, "reshape", "[%u],[],[[0,1],%d]", x, T * WIDTH);
@@ -153,11 +153,12 @@ static uint32_t pooled(struct writer *w, uint32_t x)
     return NODE(w, "reshape", "[%u],[],[[0,1],%d]", x, WIDTH);
 }
 
-static uint32_t loss_of(struct writer *w, uint32_t features, int width)
+static uint32_t classifier_loss_add(struct writer *w, uint32_t features, int width)
 {
     const enum list weights = w->weights;
     w->weights = PARAMETERS;
-    const uint32_t x = linear(w, features, w->graph->zero_head ? 'z' : 'w', width, GRAPH_CLASSES);
+    const uint32_t x =
+        linear_layer_add(w, features, w->graph->zero_head ? 'z' : 'w', width, GRAPH_CLASSES);
     w->weights = weights;
     if (w->graph->loss != GRAPH_LOGISTIC)
         return NODE(w, "cross_entropy", "[%u,%u]", x, w->label);
@@ -166,11 +167,11 @@ static uint32_t loss_of(struct writer *w, uint32_t features, int width)
     return NODE(w, "sum", "[%u]", NODE(w, "sub", "[%u,%u]", all, right));
 }
 
-static uint32_t encoder(struct writer *w)
+static uint32_t encoder_add(struct writer *w)
 {
     const enum graph_loss kind = w->graph->loss;
     const uint32_t tokens = add(w, w->weights, "\"wtokens\",[%d,%d]", GRAPH_VOCAB, WIDTH);
-    const uint32_t places = matrix(w, w->weights, 'w', T, WIDTH);
+    const uint32_t places = weight_matrix_add(w, w->weights, 'w', T, WIDTH);
     uint32_t first = 0;
     if (kind == GRAPH_PENALTY)
         first = NODE(w, "mse", "[%u,%u]", places, NODE(w, "fill", "[],[0],[%d,%d]", T, WIDTH));
@@ -178,11 +179,11 @@ static uint32_t encoder(struct writer *w)
     uint32_t x = NODE(w, "iota", "[],[%d],[[0,1],%d]", T, T);
     x = norm_of_sum(w, words, NODE(w, "embedding", "[%u,%u]", places, x));
     for (int i = 0; i < LAYERS; i++) {
-        x = layer(w, x);
+        x = encoder_layer_add(w, x);
         if (i == 0 && kind == GRAPH_AUXILIARY)
-            first = loss_of(w, pooled(w, x), WIDTH);
+            first = classifier_loss_add(w, pooling_add(w, x), WIDTH);
     }
-    const uint32_t loss = loss_of(w, pooled(w, x), WIDTH);
+    const uint32_t loss = classifier_loss_add(w, pooling_add(w, x), WIDTH);
     return kind >= GRAPH_AUXILIARY ? NODE(w, "add", "[%u,%u]", first, loss) : loss;
 }
 
@@ -196,11 +197,11 @@ static uint32_t convnet_add(struct writer *w)
         const uint32_t weight =
             add(w, PARAMETERS, "\"w%d\",[%d,%d,3,3]", 100 + i, CHANNELS, i == 0 ? 1 : CHANNELS);
         x = NODE(w, "conv2d", "[%u,%u],[1,1,1,1]", x, weight);
-        x = NODE(w, "add_channel", "[%u,%u]", x, vector(w, 'b', CHANNELS));
+        x = NODE(w, "add_channel", "[%u,%u]", x, weight_vector_add(w, 'b', CHANNELS));
         x = NODE(w, "relu", "[%u]", x);
     }
     x = NODE(w, "max_pool2d", "[%u],[2,2,2,2]", x);
-    return loss_of(w, NODE(w, "reshape", "[%u],[],[[0,1],%d]", x, features), features);
+    return classifier_loss_add(w, NODE(w, "reshape", "[%u],[],[[0,1],%d]", x, features), features);
 }
 
 /* Writes the graph's fields and nodes, and returns the value number of its loss. */
@@ -217,7 +218,7 @@ static uint32_t graph_write(struct writer *w)
     w->targets = add(w, FIELDS, "\"targets\",\"x\",[%d]", GRAPH_CLASSES);
     w->ids = add(w, FIELDS, "\"ids\",\"y\",[%d]", T);
     w->label = add(w, FIELDS, "\"label\",\"y\",[]");
-    return images ? convnet_add(w) : encoder(w);
+    return images ? convnet_add(w) : encoder_add(w);
 }
 
 struct gm_program *graph_program(const struct graph *graph, uint64_t samples)

@@ -106,7 +106,7 @@ static bool makes_zeros(const struct gm_node *node, uint32_t output)
 
 /* Sets the states of a node's outputs. If the main output is zero, its statistics (such as a norm's
    rstd) are known, but not zero. */
-static void set_states(const struct gm_node *node, uint8_t *states)
+static void output_states_set(const struct gm_node *node, uint8_t *states)
 {
     enum idle_state state = state_of(node, states);
     states[node->output_first] = (uint8_t)state;
@@ -163,7 +163,7 @@ static double saved_flops_count(struct idle *idle, const struct idle_lie *lies, 
         for (uint32_t n = 0; n < program->node_count; n++) {
             const struct gm_node *node = &program->nodes[n];
             bool works = false, lives = false;
-            set_states(node, now);
+            output_states_set(node, now);
             lies_apply(node, t, lies, count, now);
             for (uint32_t j = 0; j < output_count(node); j++) {
                 gm_value v = node->output_first + j;
@@ -181,7 +181,7 @@ double idle_saved_share(struct idle *idle, const struct idle_lie *lies, uint32_t
     return saved_flops_count(idle, lies, count, idle->honest, idle->states) / idle->all;
 }
 
-static void find_live(struct idle *idle)
+static void live_values_mark(struct idle *idle)
 {
     const struct gm_program *program = idle->view->program;
     for (uint32_t n = program->node_count; n-- > 0;) {
@@ -209,7 +209,7 @@ void idle_init(struct idle *idle, const struct gm_audit_view *view, uint64_t ite
         idle->flops[n] = (double)gm_node_paid_flops(program, &program->nodes[n]);
         idle->all += idle->flops[n] * (double)iterations;
     }
-    find_live(idle);
+    live_values_mark(idle);
     (void)saved_flops_count(idle, NULL, 0, idle->honest, idle->honest);
 }
 

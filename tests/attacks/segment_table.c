@@ -45,7 +45,7 @@ static void rate_print(struct kit_job *job, enum gm_lie lie, enum gm_task_kind k
 
 /* Prints how often audits notice trivial work after a layer's weights have been zeroed, which saves
    that layer's work in all later steps. */
-static void idle_print(struct kit_job *job, uint32_t layers, uint32_t audits)
+static void idle_detection_print(struct kit_job *job, uint32_t layers, uint32_t audits)
 {
     const struct gm_program *update = job->composed.programs.update;
     struct kit_worker worker;
@@ -86,7 +86,7 @@ static void tasks_run(struct kit_worker *worker, uint32_t number)
                            .programs = &worker->job->composed.programs,
                            .executor = worker->executor,
                            .number = number,
-                           .state = gm_engine_state(worker->engine)};
+                           .state = gm_engine_state_roots(worker->engine)};
     struct gm_step_results reduced;
     struct gm_task_result update;
     MUST(gm_step_reduce(&step, shard_run, &step, &reduced, &kit_err));
@@ -141,7 +141,7 @@ int main(int argc, char **argv)
         }
         rate_print(&job, GM_LIE_GRADIENT, GM_TASK_GRADIENT, audits);
         for (uint32_t layers = 1; !adapter && layers <= 4; layers++)
-            idle_print(&job, layers, audits);
+            idle_detection_print(&job, layers, audits);
         kit_job_close(&job);
     }
     return 0;

@@ -83,7 +83,7 @@ static bool page_row_matches(const char *model, struct idle *idle, const struct 
     return page_has(row);
 }
 
-static void expect_model(uint32_t number)
+static void model_lies_found_expect(uint32_t number)
 {
     const struct gm_training_setup setup = realistic_model_setup(number);
     struct gm_training training;
@@ -124,15 +124,15 @@ static void expect_model(uint32_t number)
 
 Test(models, of_bytes)
 {
-    expect_model(0);
+    model_lies_found_expect(0);
 }
 
 Test(models, gpt2)
 {
-    expect_model(1);
+    model_lies_found_expect(1);
 }
 
 Test(models, smollm2)
 {
-    expect_model(2);
+    model_lies_found_expect(2);
 }

@@ -14,7 +14,7 @@ enum { TASKS = 20, CHALLENGES = 200 };
 
 /* Checks a cheat under each profile: first the detection rate predicted from its wrong tiles, then
    complete audits, and finally a fraud proof. */
-static void expect_found(const char *family, void (*tell)(struct cheat_case *c), double least)
+static void cheat_found_expect(const char *family, void (*tell)(struct cheat_case *c), double least)
 {
     static const enum gm_profile profiles[] = {GM_PROFILE_EXACT, GM_PROFILE_TENSOR25,
                                                GM_PROFILE_TENSOR24};
@@ -50,26 +50,26 @@ static void expect_found(const char *family, void (*tell)(struct cheat_case *c),
 
 Test(outputs, noise_throughout_is_found)
 {
-    expect_found("llama+lora", cheat_noise, 0.99);
-    expect_found("llama", cheat_noise, 0.99);
+    cheat_found_expect("llama+lora", cheat_noise, 0.99);
+    cheat_found_expect("llama", cheat_noise, 0.99);
 }
 
 Test(outputs, noise_in_a_tenth_is_found_half_the_time)
 {
-    expect_found("llama+lora", cheat_noise_in_a_tenth, 0.5);
-    expect_found("llama", cheat_noise_in_a_tenth, 0.5);
+    cheat_found_expect("llama+lora", cheat_noise_in_a_tenth, 0.5);
+    cheat_found_expect("llama", cheat_noise_in_a_tenth, 0.5);
 }
 
 Test(outputs, noise_that_comes_from_one_cheap_matmul_is_found)
 {
-    expect_found("llama+lora", cheat_noise_in_forward_matmul, 0.99);
-    expect_found("llama+lora", cheat_noise_in_backward_matmul, 0.99);
+    cheat_found_expect("llama+lora", cheat_noise_in_forward_matmul, 0.99);
+    cheat_found_expect("llama+lora", cheat_noise_in_backward_matmul, 0.99);
 }
 
 /* ---- rates calculated from the shapes of realistic models ---- */
 
 /* The share of the outputs' chunks that are computed from `value`. */
-static double spoiled_share(const struct gm_program *program, gm_value value)
+static double dependent_output_share(const struct gm_program *program, gm_value value)
 {
     bool *spoiled = gm_mem_new(program->value_count, sizeof *spoiled);
     double share = 0;
@@ -95,7 +95,7 @@ static double spoiled_share(const struct gm_program *program, gm_value value)
 
 /* Checks that faking any one value, hashed or not, is detected as often as noise in the outputs
    that depend on it. */
-static void expect_every_value(uint32_t model, uint64_t rank)
+static void faked_values_found_expect(uint32_t model, uint64_t rank)
 {
     const struct gm_training_setup setup = realistic_model_setup(model);
     struct gm_training training;
@@ -112,7 +112,8 @@ static void expect_every_value(uint32_t model, uint64_t rank)
         cr_assert_eq(shown_draw(&shown, i, GM_CHALLENGE_TILES, GM_CHALLENGE_BY_OUTPUTS, &err),
                      GM_OK);
     for (gm_value v = program->input_count; v < program->value_count; v++) {
-        const double odds = 1 - pow(1 - spoiled_share(program, v), GM_AUDIT_OUTPUT_SAMPLES_MIN);
+        const double odds =
+            1 - pow(1 - dependent_output_share(program, v), GM_AUDIT_OUTPUT_SAMPLES_MIN);
         double found = 0;
         for (uint32_t i = 0; i < CHALLENGES; i++)
             found += shown_exposes_lies(&shown, i, &(struct idle_lie){.value = v}, 1, SHOWS_WHOLE);
@@ -127,13 +128,13 @@ static void expect_every_value(uint32_t model, uint64_t rank)
 
 Test(outputs, noise_in_any_value_of_gpt2_is_found)
 {
-    expect_every_value(1, 0);
-    expect_every_value(1, 8);
+    faked_values_found_expect(1, 0);
+    faked_values_found_expect(1, 8);
 }
 
 Test(outputs, noise_in_any_value_of_an_adapter_on_smollm2_is_found)
 {
-    expect_every_value(2, 8);
+    faked_values_found_expect(2, 8);
 }
 
 /* Opening a tile of every value that an output depends on would exceed the size limit of an audit's

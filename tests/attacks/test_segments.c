@@ -22,7 +22,7 @@ Test(segments, a_constant_share_of_audits_would_not_do)
     cr_assert_gt(segment_game_worst(0.4), 0.5);
 }
 
-/* ---- strategies, played against gm_segment_draw ---- */
+/* ---- strategies, played against gm_segment_audited_tasks_draw ---- */
 
 enum { SHARDS = 4, STEPS = 60 };
 
@@ -44,7 +44,7 @@ static bool is_caught(const struct strategy *s, uint32_t step, const uint8_t *no
     static const struct gm_recipe recipe = {
         .step_count = STEPS, .shard_count = SHARDS, .fanin = 8, .update_fanin = 8};
     static const struct gm_segment segment = {.count = STEPS, .audit_ppm = 2000};
-    const struct gm_segment_draw draw = gm_segment_draw(
+    const struct gm_segment_draw draw = gm_segment_audited_tasks_draw(
         &segment, &recipe, (struct gm_segment_cost){.step_flops = 1000}, &recipe.feed,
         &(struct gm_segment_head){.count = step + 1, .chain = *chain}, nonce);
     return draw.count > 0 && draw.tasks[0] < s->shards;
@@ -52,7 +52,7 @@ static bool is_caught(const struct strategy *s, uint32_t step, const uint8_t *no
 
 /* Plays one segment. The cheater waits for each step's audit challenge, and leaves without pay if
    it would be caught. */
-static void segment_play(const struct strategy *s, uint32_t lease, struct purse *purse)
+static void segment_cheat_simulate(const struct strategy *s, uint32_t lease, struct purse *purse)
 {
     uint8_t nonces[STEPS + 1][GM_TOKEN_NONCE_BYTES] = {{0}};
     struct gm_hash chain = {{0}};
@@ -91,7 +91,7 @@ Test(segments, each_strategy_earns_less_than_honest_work)
     for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
         struct purse purse = {0, 1e-9};
         for (uint32_t lease = 0; lease < 3000; lease++)
-            segment_play(&strategies[i], lease, &purse);
+            segment_cheat_simulate(&strategies[i], lease, &purse);
         (void)fprintf(stderr, "%-40s earns %.2f\n", strategies[i].name, purse.pay / purse.work);
         cr_assert_lt(purse.pay, purse.work, "%s", strategies[i].name);
     }
@@ -99,7 +99,7 @@ Test(segments, each_strategy_earns_less_than_honest_work)
 
 /* ---- forged weights that make every step trivial, yet correct ---- */
 
-static void expect_idle(struct kit_shape shape, uint32_t bits)
+static void idle_work_found_expect(struct kit_shape shape, uint32_t bits)
 {
     struct kit_job job;
     struct kit_worker worker;
@@ -123,7 +123,7 @@ static void expect_idle(struct kit_shape shape, uint32_t bits)
 
 Test(segments, a_state_of_zeros_or_nan_is_found_idle)
 {
-    expect_idle((struct kit_shape){.shards = 2}, 0);
-    expect_idle((struct kit_shape){.shards = 2}, 0x7fc00000);
-    expect_idle((struct kit_shape){.shards = 2, .adapter = true}, 0x7fc00000);
+    idle_work_found_expect((struct kit_shape){.shards = 2}, 0);
+    idle_work_found_expect((struct kit_shape){.shards = 2}, 0x7fc00000);
+    idle_work_found_expect((struct kit_shape){.shards = 2, .adapter = true}, 0x7fc00000);
 }

@@ -88,7 +88,7 @@ static void scene_open(struct scene *scene, const struct task *task,
     gm_mem_free(inputs);
 }
 
-static void drown(struct scene *scene)
+static void huge_embeddings_inject(struct scene *scene)
 {
     const uint32_t table = gm_program_input_find(scene->program, "wtokens");
     const struct gm_tile_layout layout = gm_audit_layout(&scene->program->inputs[table].desc);
@@ -111,7 +111,7 @@ static struct noticed program_audit(const char *name, const struct task *task,
     uint32_t proven = 0, shards = 0, segments = 0;
     scene_open(scene, task, program);
     if (task->drowns)
-        drown(scene);
+        huge_embeddings_inject(scene);
     scene_run(scene, device, program);
     scene_attest(scene);
     scene->draw = GM_CHALLENGE_BY_TRAIL;
@@ -136,7 +136,7 @@ static struct noticed program_audit(const char *name, const struct task *task,
     return out;
 }
 
-static struct noticed audit(const char *name, struct task task)
+static struct noticed task_audit(const char *name, struct task task)
 {
     struct gm_program *program = graph_program(&task.graph, SAMPLES);
     const struct noticed out = program_audit(name, &task, program);
@@ -152,7 +152,7 @@ Test(zeros, of_padding_are_not_in_the_forward_pass_of_any_loss)
                                         "padded, an auxiliary loss", "padded, a penalty"};
     for (enum graph_loss loss = 0; loss <= GRAPH_PENALTY; loss++) {
         const struct noticed honest =
-            audit(names[loss], (struct task){.graph.loss = loss, .padded = true});
+            task_audit(names[loss], (struct task){.graph.loss = loss, .padded = true});
         cr_assert_eq(honest.segments, 0, "%s", names[loss]);
         cr_assert_lt(honest.shards, SELDOM, "%s", names[loss]);
     }
@@ -172,7 +172,7 @@ Test(zeros, of_pooling_adapters_and_relus_seldom_cause_a_replay)
         {"ReLUs, black, biased", {.graph.body = GRAPH_CONVNET, .padded = true, .biased = true}},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        const struct noticed honest = audit(cases[i].name, cases[i].task);
+        const struct noticed honest = task_audit(cases[i].name, cases[i].task);
         cr_assert_lt(honest.shards, SELDOM, "%s", cases[i].name);
         cr_assert_lt(honest.segments, SELDOM, "%s", cases[i].name);
     }
@@ -182,7 +182,8 @@ Test(zeros, of_pooling_adapters_and_relus_seldom_cause_a_replay)
    model that is certain of every label. */
 Test(zeros, behind_a_head_of_zeros_cause_replays_of_shards_only)
 {
-    const struct noticed honest = audit("head of zeros", (struct task){.graph.zero_head = true});
+    const struct noticed honest =
+        task_audit("head of zeros", (struct task){.graph.zero_head = true});
     cr_assert_gt(honest.shards, 0.5);
     cr_assert_lt(honest.segments, SELDOM);
 }
@@ -190,7 +191,7 @@ Test(zeros, behind_a_head_of_zeros_cause_replays_of_shards_only)
 Test(zeros, of_black_pixels_reach_the_forward_pass_if_nothing_is_added_to_them)
 {
     const struct noticed honest =
-        audit("ReLUs, black", (struct task){.graph.body = GRAPH_CONVNET, .padded = true});
+        task_audit("ReLUs, black", (struct task){.graph.body = GRAPH_CONVNET, .padded = true});
     cr_assert_gt(honest.segments, 0);
     cr_assert_lt(honest.segments, 0.5);
     cr_assert_lt(honest.shards, 0.5);
@@ -203,8 +204,8 @@ Test(zeros, of_a_forged_state_are_noticed_with_any_loss)
     static const char *const names[] = {"forged", "forged, logistic loss",
                                         "forged, an auxiliary loss", "forged, a penalty"};
     for (enum graph_loss loss = 0; loss <= GRAPH_PENALTY; loss++) {
-        const struct noticed liar =
-            audit(names[loss], (struct task){.graph.loss = loss, .padded = true, .forged = true});
+        const struct noticed liar = task_audit(
+            names[loss], (struct task){.graph.loss = loss, .padded = true, .forged = true});
         cr_assert_gt(liar.segments, 0.8, "%s", names[loss]);
         cr_assert_gt(liar.shards, 0.8, "%s", names[loss]);
     }
@@ -230,7 +231,8 @@ Test(zeros, are_noticed_behind_a_first_output_that_is_no_loss)
 /* Either an audited tile proves the lie, or the audit finds mostly zeros and asks for a replay. */
 Test(zeros, after_a_huge_embedding_are_noticed)
 {
-    const struct noticed liar = audit("drowned", (struct task){.padded = true, .drowns = true});
+    const struct noticed liar =
+        task_audit("drowned", (struct task){.padded = true, .drowns = true});
     cr_assert_gt(liar.proven + liar.shards, 0.8);
 }
 
@@ -238,8 +240,8 @@ Test(zeros, after_a_huge_embedding_are_noticed)
    one of four tiles of the embedding, so audits still catch it sometimes. */
 Test(zeros, after_a_huge_embedding_are_hidden_by_biases)
 {
-    const struct noticed liar =
-        audit("drowned, biased", (struct task){.padded = true, .drowns = true, .biased = true});
+    const struct noticed liar = task_audit(
+        "drowned, biased", (struct task){.padded = true, .drowns = true, .biased = true});
     cr_assert_gt(liar.proven, 0);
     cr_assert_lt(liar.shards, SELDOM, "the page can promise more");
 }

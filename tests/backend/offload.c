@@ -13,7 +13,8 @@ static gm_value copy(struct gm_builder *b, gm_value x)
     return gm_builder_node(b, GM_OP_COPY, 1, &x, NULL, 0, NULL);
 }
 
-static gm_value layer(struct gm_builder *b, gm_value x, gm_value weight, gm_value residual)
+static gm_value residual_layer_add(struct gm_builder *b, gm_value x, gm_value weight,
+                                   gm_value residual)
 {
     gm_value y = gm_builder_node(b, GM_OP_MATMUL, 2, (gm_value[]){x, weight}, (uint64_t[]){0, 0, 0},
                                  0, NULL);
@@ -39,14 +40,14 @@ static struct gm_program *program_make(void)
     for (int i = 1; i < TENSORS; i++) {
         const gm_value weight = next;
         next = copy(b, in[i < OFFLOAD_LAYERS ? i + 1 : i]);
-        x = layer(b, x, weight, x);
+        x = residual_layer_add(b, x, weight, x);
         out[i] = copy(b, x);
     }
     for (int i = OFFLOAD_LAYERS; i > 0; i--) {
         const gm_value weight = next;
         const gm_value saved = copy(b, out[i]);
         next = i > 1 ? copy(b, in[i - 1]) : GM_VALUE_NONE;
-        x = layer(b, x, weight, saved);
+        x = residual_layer_add(b, x, weight, saved);
     }
     out[0] = x;
     for (int j = 0; j < TENSORS; j++) {
@@ -92,7 +93,8 @@ void offload_fini(struct offload *o)
     gm_program_free(o->program);
 }
 
-static void run(struct offload *o, uint32_t seed, uint32_t out[TENSORS][OFFLOAD_COUNT])
+static void random_inputs_run(struct offload *o, uint32_t seed,
+                              uint32_t out[TENSORS][OFFLOAD_COUNT])
 {
     const struct gm_device_ops *ops = o->device->ops;
     struct gm_error err = {0};
@@ -122,10 +124,10 @@ bool offload_agrees(struct offload *o, uint32_t seed)
     cr_assert_eq(gm_backend_probe("cpu", &list, NULL), GM_OK);
     cr_assert_eq(gm_backend_find("cpu")->open(&list.devices[0], &options, &cpu, NULL), GM_OK);
     offload_init(&reference, cpu);
-    run(&reference, seed, want);
+    random_inputs_run(&reference, seed, want);
     offload_fini(&reference);
     cpu->ops->close(cpu);
-    run(o, seed, got);
+    random_inputs_run(o, seed, got);
     return memcmp(got, want, sizeof got) == 0;
 }
 

@@ -21,7 +21,7 @@ static void check(enum gm_status status, const struct gm_error *err)
     abort();
 }
 
-static struct gm_model *adapted(struct gm_model *base, const struct shape *shape)
+static struct gm_model *lora_model_new(struct gm_model *base, const struct shape *shape)
 {
     struct gm_error err = {.text = ""};
     struct gm_adapter adapter;
@@ -53,7 +53,7 @@ static struct gm_program *program_of(const struct shape *shape, const struct gm_
     check(gm_model_new(doc, true, &model, &err), &err);
     gm_json_free(doc);
     if (shape->rank > 0 || model->has_experts)
-        model = adapted(model, shape);
+        model = lora_model_new(model, shape);
     check(gm_train_loss_program(model, dpo, GM_LOSS_WITH_GRADIENTS, shape->batch, shape->seq,
                                 &program, &err),
           &err);

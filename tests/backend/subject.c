@@ -64,7 +64,7 @@ static struct gm_buffer *input_new(struct gm_device *device, const struct subjec
     return buffer;
 }
 
-static void output_take(struct gm_buffer *buffer, struct gm_blake3 *hasher)
+static void output_hash_and_free(struct gm_buffer *buffer, struct gm_blake3 *hasher)
 {
     void *data = gm_mem_new(buffer->size_bytes, 1);
     cr_assert_eq(buffer->device->ops->read(buffer, 0, data, buffer->size_bytes, NULL), GM_OK);
@@ -81,7 +81,8 @@ static bool tap_wants(void *hasher, uint64_t iteration, gm_value value)
     return true;
 }
 
-static enum gm_status tap_take(void *hasher, const struct gm_tap_piece *piece, struct gm_error *err)
+static enum gm_status tap_piece_hash(void *hasher, const struct gm_tap_piece *piece,
+                                     struct gm_error *err)
 {
     (void)err;
     gm_blake3_update(hasher, piece->bytes.data, piece->bytes.size_bytes);
@@ -107,7 +108,7 @@ struct gm_hash subject_run(struct gm_device *device, const struct subject *s, st
             gm_tensor_size_bytes(&program->values[program->outputs[j].value]);
         cr_assert_eq(device->ops->buffer_new(device, size_bytes, &outputs[j], &err), GM_OK);
     }
-    const struct gm_tap tap = {&hasher, tap_wants, tap_take};
+    const struct gm_tap tap = {&hasher, tap_wants, tap_piece_hash};
     struct gm_tapping tapping;
     gm_blake3_init(&hasher);
     if (s->tapped)
@@ -126,7 +127,7 @@ struct gm_hash subject_run(struct gm_device *device, const struct subject *s, st
         cr_assert_eq(gm_trace_root(records, count, &trace, &err), GM_OK, "%s", err.text);
     gm_blake3_update(&hasher, trace.bytes, sizeof trace.bytes);
     for (uint32_t j = 0; j < program->output_count; j++)
-        output_take(outputs[j], &hasher);
+        output_hash_and_free(outputs[j], &hasher);
     for (uint32_t i = 0; i < program->input_count; i++)
         device->ops->buffer_free(inputs[i]);
     gm_exec_free(exec);

@@ -68,8 +68,8 @@ static struct gm_program *program_of(const struct shape *s)
 }
 
 /* Fills the inputs with random values, and gives each sample a different mask. */
-static void inputs_draw(const struct shape *s, const struct gm_program *program,
-                        struct gm_tensor *in)
+static void random_inputs_make(const struct shape *s, const struct gm_program *program,
+                               struct gm_tensor *in)
 {
     uint32_t seed = 1;
     for (int i = 0; i < INPUTS; i++) {
@@ -108,12 +108,12 @@ static bool is_near(const struct gm_tensor *want, const struct gm_tensor *got)
     return worst <= 0.02f * most;
 }
 
-static void check(struct gm_device *device, enum gm_profile profile, const struct shape *s)
+static void shape_check(struct gm_device *device, enum gm_profile profile, const struct shape *s)
 {
     struct gm_device *cpu = test_cpu_open(NULL, 1);
     struct gm_program *program = program_of(s);
     struct gm_tensor in[INPUTS], want[OUTPUTS], got[OUTPUTS];
-    inputs_draw(s, program, in);
+    random_inputs_make(s, program, in);
     run(cpu, program, GM_PROFILE_EXACT, in, want);
     run(device, program, profile, in, got);
     for (int j = 0; j < OUTPUTS; j++) {
@@ -142,7 +142,7 @@ static void check_backend(const char *backend, enum gm_profile profile, const st
         if (!device->profiles[profile])
             cr_skip_test("the device does not offer the profile");
         for (size_t i = 0; i < count; i++)
-            check(device, profile, &shapes[i]);
+            shape_check(device, profile, &shapes[i]);
         device->ops->close(device);
     }
 }

@@ -49,7 +49,7 @@ static void case_inputs_make(struct gm_case *c)
     gm_case_attr_f32(c, 0.3F);
 }
 
-static void run(struct gm_case *c, enum gm_op op, size_t shape, struct gm_device *device)
+static void case_run(struct gm_case *c, enum gm_op op, size_t shape, struct gm_device *device)
 {
     const struct gm_case_op description = {.op = op, .make = case_inputs_make};
     struct gm_error err = {0};
@@ -58,14 +58,14 @@ static void run(struct gm_case *c, enum gm_op op, size_t shape, struct gm_device
     device->ops->close(device);
 }
 
-static void check(enum gm_op op)
+static void op_tiles_check(enum gm_op op)
 {
     for (size_t shape = 0; shape < sizeof SHAPES / sizeof *SHAPES; shape++) {
         struct gm_case want;
-        run(&want, op, shape, test_reference_open());
+        case_run(&want, op, shape, test_reference_open());
         for (uint32_t threads = 1; threads <= 3; threads += 2) {
             struct gm_case got;
-            run(&got, op, shape, test_cpu_open(NULL, threads));
+            case_run(&got, op, shape, test_cpu_open(NULL, threads));
             for (uint32_t j = 0; j < want.output_count; j++)
                 cr_assert(memcmp(want.outputs[j].data, got.outputs[j].data,
                                  gm_tensor_size_bytes(&want.outputs[j].desc)) == 0,
@@ -78,10 +78,10 @@ static void check(enum gm_op op)
 
 Test(attention_tiles, forward_has_the_bits_of_the_reference)
 {
-    check(GM_OP_ATTENTION);
+    op_tiles_check(GM_OP_ATTENTION);
 }
 
 Test(attention_tiles, backward_has_the_bits_of_the_reference)
 {
-    check(GM_OP_ATTENTION_GRAD);
+    op_tiles_check(GM_OP_ATTENTION_GRAD);
 }

@@ -82,7 +82,7 @@ static struct gm_builder *layer_build(const struct gm_tensor *inputs, uint64_t k
     return b;
 }
 
-static void inputs_draw(struct gm_tensor inputs[INPUTS], uint64_t experts)
+static void random_inputs_make(struct gm_tensor inputs[INPUTS], uint64_t experts)
 {
     const uint64_t rows[INPUTS] = {ROWS, experts, experts * INNER};
     struct gm_draw draw = {.seed = experts};
@@ -102,7 +102,7 @@ Test(experts, one_expert_has_the_bits_of_a_matmul_under_every_profile)
 {
     struct gm_device *device = test_cpu_open(NULL, 2);
     struct gm_tensor inputs[INPUTS], out[2];
-    inputs_draw(inputs, 1);
+    random_inputs_make(inputs, 1);
     for (size_t p = 0; p < sizeof PROFILES / sizeof *PROFILES; p++) {
         run(device, layer_build(inputs, 1, true), PROFILES[p], inputs, out);
         cr_assert_eq(memcmp(out[0].data, out[1].data, sizeof(float) * ROWS * INNER), 0);
@@ -116,7 +116,7 @@ Test(experts, a_row_has_the_same_bits_alone_as_among_others)
 {
     struct gm_device *device = test_cpu_open(NULL, 2);
     struct gm_tensor inputs[INPUTS], all, one;
-    inputs_draw(inputs, 5);
+    random_inputs_make(inputs, 5);
     for (size_t p = 0; p < sizeof PROFILES / sizeof *PROFILES; p++) {
         run(device, layer_build(inputs, 3, false), PROFILES[p], inputs, &all);
         for (size_t row = 0; row < ROWS; row += 23) {

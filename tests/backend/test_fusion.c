@@ -48,7 +48,7 @@ static void groups_count(const struct gm_plan *plan, uint32_t *by_kind)
 
 /* Compares the CPU with the reference in every trace mode. With `least`, the plan minimizes memory,
    and so recomputes values and splits the logits into bands of rows. */
-static void compare(struct bench *bench, struct subject s, bool least, uint64_t number)
+static void reference_compare(struct bench *bench, struct subject s, bool least, uint64_t number)
 {
     for (enum gm_trace trace = GM_TRACE_NONE; trace <= GM_TRACE_KEPT; trace++) {
         struct gm_plan *plan = plan_of(s.program, trace, least);
@@ -61,7 +61,7 @@ static void compare(struct bench *bench, struct subject s, bool least, uint64_t 
     }
 }
 
-static void both_kinds_expect(const struct bench *bench)
+static void both_fusions_expect(const struct bench *bench)
 {
     cr_assert_gt(bench->groups[GM_TRACE_NONE][GM_FUSION_PRODUCT_SUM], 0);
     for (enum gm_trace trace = GM_TRACE_NONE; trace <= GM_TRACE_KEPT; trace++)
@@ -74,11 +74,11 @@ Test(fusion, every_family_gives_the_bits_of_the_reference)
     for (uint32_t i = 0; i < 2 * FAMILY_CONFIGS; i += gm_trials_few() ? 3 : 1) {
         const struct shape shape = {family_configs[i / 2], 2, 5, i % 2 * 2, GM_DTYPE_BF16};
         struct gm_program *program = shape_program(&shape);
-        compare(&bench, (struct subject){program, GM_PROFILE_EXACT, 17, 1, false, false}, i % 4 > 1,
-                i);
+        reference_compare(&bench, (struct subject){program, GM_PROFILE_EXACT, 17, 1, false, false},
+                          i % 4 > 1, i);
         gm_program_free(program);
     }
-    both_kinds_expect(&bench);
+    both_fusions_expect(&bench);
     bench_close(&bench);
 }
 
@@ -89,8 +89,8 @@ Test(fusion, random_programs_give_the_bits_of_the_reference)
         const struct gm_program_gen_options options = {seed, 10 + (uint32_t)seed % 30, 600};
         struct gm_program *program = NULL;
         cr_assert_eq(gm_program_gen(&options, &program, NULL), GM_OK);
-        compare(&bench, (struct subject){program, GM_PROFILE_EXACT, 0, 2, false, false},
-                seed % 2 == 0, seed);
+        reference_compare(&bench, (struct subject){program, GM_PROFILE_EXACT, 0, 2, false, false},
+                          seed % 2 == 0, seed);
         gm_program_free(program);
     }
     bench_close(&bench);
@@ -108,7 +108,7 @@ struct chain {
     gm_value weights, factor;
 };
 
-static uint32_t draw(struct chain *c, uint32_t below)
+static uint32_t random_below(struct chain *c, uint32_t below)
 {
     c->state = c->state * 6364136223846793005U + 1442695040888963407U;
     return (uint32_t)(c->state >> 33) % below;
@@ -117,7 +117,7 @@ static uint32_t draw(struct chain *c, uint32_t below)
 /* Picks one of the latest values. Older ones are never read again, so their memory is reused. */
 static gm_value recent_value_pick(struct chain *c)
 {
-    return c->values[c->count - 1 - draw(c, c->count < RECENT ? c->count : RECENT)];
+    return c->values[c->count - 1 - random_below(c, c->count < RECENT ? c->count : RECENT)];
 }
 
 static gm_value node_add(struct chain *c, enum gm_op op, uint32_t count, const gm_value *inputs)
@@ -135,7 +135,7 @@ static gm_value product_sum(struct chain *c, gm_value a, gm_value b)
     const gm_value thin =
         gm_builder_node(builder, GM_OP_MATMUL, 2, (gm_value[]){b, c->factor}, trans_b, 0, NULL);
     gm_value product;
-    if (draw(c, 2) == 0) {
+    if (random_below(c, 2) == 0) {
         product = gm_builder_node(builder, GM_OP_MATMUL, 3,
                                   (gm_value[]){thin, c->factor, c->weights}, plain, 0, NULL);
     } else {
@@ -145,17 +145,17 @@ static gm_value product_sum(struct chain *c, gm_value a, gm_value b)
         product =
             gm_builder_node(builder, GM_OP_MATMUL, 2, (gm_value[]){thin, sum}, plain, 0, NULL);
     }
-    const bool first = draw(c, 2) == 0;
+    const bool first = random_below(c, 2) == 0;
     return node_add(c, GM_OP_ADD, 2, (gm_value[]){first ? product : a, first ? a : product});
 }
 
-static gm_value chain_step(struct chain *c)
+static gm_value random_node_add(struct chain *c)
 {
     static const enum gm_op OPS[] = {GM_OP_ADD,           GM_OP_MUL,       GM_OP_MUL,
                                      GM_OP_SILU,          GM_OP_SILU_GRAD, GM_OP_GELU_TANH,
                                      GM_OP_GELU_TANH_GRAD};
     const gm_value a = recent_value_pick(c), b = recent_value_pick(c);
-    const uint32_t kind = draw(c, 9);
+    const uint32_t kind = random_below(c, 9);
     if (kind == 7)
         return product_sum(c, a, b);
     if (kind == 8) /* RMSNorm's small second output misaligns the memory of later values. */
@@ -175,12 +175,13 @@ static struct gm_program *chain_program(uint64_t seed)
     struct chain c = {.builder = gm_builder_new(), .state = seed * 0x9e3779b97f4a7c15U};
     struct gm_error err = {.text = ""};
     struct gm_program *program = NULL;
-    const uint64_t cols = 9 + draw(&c, seed % 2 == 0 ? 8 : 300), rows = 17000 / cols + draw(&c, 9);
+    const uint64_t cols = 9 + random_below(&c, seed % 2 == 0 ? 8 : 300),
+                   rows = 17000 / cols + random_below(&c, 9);
     c.values[c.count++] = input_add(&c, "x", 2, (uint64_t[]){rows, cols});
     c.weights = input_add(&c, "w", 1, &cols);
     c.factor = input_add(&c, "f", 2, (uint64_t[]){THIN, cols});
     for (; c.count <= CHAIN_STEPS; c.count++)
-        c.values[c.count] = chain_step(&c);
+        c.values[c.count] = random_node_add(&c);
     gm_value sum = c.values[CHAIN_STEPS];
     for (uint32_t i = 1; i < RECENT; i++)
         sum = node_add(&c, GM_OP_ADD, 2, (gm_value[]){sum, c.values[CHAIN_STEPS - i]});
@@ -188,7 +189,7 @@ static struct gm_program *chain_program(uint64_t seed)
     cr_assert_eq(gm_builder_finish(c.builder, &program, &err), GM_OK, "%s", err.text);
     /* Mark more values for hashing, as a program received from elsewhere may do. */
     for (uint32_t n = 0; n < program->node_count; n++)
-        program->nodes[n].commit |= (uint8_t)(draw(&c, 4) == 0);
+        program->nodes[n].commit |= (uint8_t)(random_below(&c, 4) == 0);
     return program;
 }
 
@@ -202,11 +203,12 @@ Test(fusion, chains_give_the_bits_of_the_reference)
         bench.device =
             test_device_open(&devices.devices[(devices.count * 100 - seed) % devices.count]);
         struct gm_program *program = chain_program(seed);
-        compare(&bench, (struct subject){program, GM_PROFILE_EXACT, 1, 1, seed % 5 == 0, false},
-                seed % 3 == 0, seed);
+        reference_compare(&bench,
+                          (struct subject){program, GM_PROFILE_EXACT, 1, 1, seed % 5 == 0, false},
+                          seed % 3 == 0, seed);
         gm_program_free(program);
     }
-    both_kinds_expect(&bench);
+    both_fusions_expect(&bench);
     bench_close(&bench);
 }
 
@@ -239,8 +241,8 @@ Test(fusion, the_loss_and_the_sum_of_squares_give_the_bits_of_the_reference)
     struct bench bench = bench_open(NULL, 2);
     for (uint32_t i = 0; i < sizeof SHAPES / sizeof *SHAPES; i++) {
         struct gm_program *program = loss_program(SHAPES[i][0], SHAPES[i][1]);
-        compare(&bench, (struct subject){program, GM_PROFILE_EXACT, 64, 1, i == 0, false}, false,
-                i);
+        reference_compare(&bench, (struct subject){program, GM_PROFILE_EXACT, 64, 1, i == 0, false},
+                          false, i);
         gm_program_free(program);
     }
     bench_close(&bench);

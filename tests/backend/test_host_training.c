@@ -59,16 +59,16 @@ static struct {
     uint32_t plan_count;
 } picky;
 
-static uint64_t plan_counted(const struct gm_device *device, const struct gm_plan *plan,
-                             enum gm_profile profile)
+static uint64_t counting_overhead_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                                        enum gm_profile profile)
 {
     picky.plan_count++;
     return picky.real->overhead_bytes(device, plan, profile);
 }
 
-static enum gm_status picky_prepare(struct gm_device *device, const struct gm_plan *plan,
-                                    enum gm_profile profile, struct gm_buffer *workspace,
-                                    struct gm_prepared **out, struct gm_error *err)
+static enum gm_status arena_limited_prepare(struct gm_device *device, const struct gm_plan *plan,
+                                            enum gm_profile profile, struct gm_buffer *workspace,
+                                            struct gm_prepared **out, struct gm_error *err)
 {
     if (plan->arena_bytes > picky.arena_bytes_most)
         picky.arena_bytes_most = plan->arena_bytes;
@@ -89,8 +89,8 @@ static enum gm_status train(const struct gm_folder *folder, const struct gm_comp
     cr_assert_eq(gm_backend_find(info->backend)->open(info, options, &device, NULL), GM_OK);
     picky.real = device->ops;
     picky.ops = *device->ops;
-    picky.ops.prepare = picky_prepare;
-    picky.ops.overhead_bytes = plan_counted;
+    picky.ops.prepare = arena_limited_prepare;
+    picky.ops.overhead_bytes = counting_overhead_bytes;
     device->ops = &picky.ops;
     enum gm_status status = gm_local_new(composed, device, &local, err);
     if (status == GM_OK)
@@ -177,7 +177,7 @@ Test(host_training, gives_the_cpus_hash_under_a_tensor_profile)
     profile_check("tensor25/2");
 }
 
-static enum gm_status loss_keep(void *loss, const struct gm_answer *answer, struct gm_error *err)
+static enum gm_status loss_record(void *loss, const struct gm_answer *answer, struct gm_error *err)
 {
     (void)err;
     *(float *)loss = -answer->logprobs[0];
@@ -212,7 +212,7 @@ static float token_sample(const struct gm_composed *composed, const struct gm_de
                                  .executor = local->executor,
                                  .state = local->state};
     const struct gm_decoding decoding = {
-        .model = composed->model, .answered = loss_keep, .ctx = &loss, .kept = &local->decoder};
+        .model = composed->model, .answered = loss_record, .ctx = &loss, .kept = &local->decoder};
     cr_assert_eq(gm_step_decode(&step, decoding, &request, 1, &err), GM_OK, "%s", err.text);
     cr_assert(local->decoder.buffers[true].inputs[table] ==
               gm_executor_input_use(local->executor, root, &gradient->inputs[table]));

@@ -8,7 +8,7 @@
 #include "core/quant.h"
 #include "kit.h"
 
-static struct gm_tensor tensor_draw(struct gm_draw *draw, uint32_t rank, const uint64_t *dims)
+static struct gm_tensor random_tensor_new(struct gm_draw *draw, uint32_t rank, const uint64_t *dims)
 {
     const struct gm_tensor_desc desc = gm_tensor_desc_make(GM_DTYPE_F32, rank, dims);
     struct gm_tensor tensor = test_tensor_new(&desc);
@@ -18,10 +18,10 @@ static struct gm_tensor tensor_draw(struct gm_draw *draw, uint32_t rank, const u
 
 /* Returns random weights. With `wild`, some bytes are arbitrary, which produces NaN, infinite and
    subnormal weights and scales. */
-static struct gm_tensor weights_draw(struct gm_draw *draw, enum gm_dtype dtype, uint64_t rows,
-                                     uint64_t cols, bool wild)
+static struct gm_tensor random_weights_new(struct gm_draw *draw, enum gm_dtype dtype, uint64_t rows,
+                                           uint64_t cols, bool wild)
 {
-    struct gm_tensor values = tensor_draw(draw, 2, (uint64_t[]){rows, cols});
+    struct gm_tensor values = random_tensor_new(draw, 2, (uint64_t[]){rows, cols});
     const struct gm_tensor_desc desc = gm_tensor_desc_make(dtype, 2, values.desc.dims);
     struct gm_tensor weights = test_tensor_new(&desc);
     const uint64_t size_bytes = gm_tensor_size_bytes(&desc);
@@ -71,8 +71,8 @@ static struct gm_tensor run(struct gm_device *device, const struct gm_program *p
 
 /* Checks that one operation has the same bits on all devices, and frees the inputs. With `sum`, the
    last input is added to the operation's result. */
-static void compare(const struct devices *devices, enum gm_op op, const uint64_t *attrs,
-                    struct gm_tensor *inputs, uint32_t count, bool sum, uint64_t seed)
+static void op_results_compare(const struct devices *devices, enum gm_op op, const uint64_t *attrs,
+                               struct gm_tensor *inputs, uint32_t count, bool sum, uint64_t seed)
 {
     struct gm_builder *builder = gm_builder_new();
     struct gm_program *program;
@@ -116,14 +116,15 @@ Test(matvec, products_of_every_type_of_weights)
         const uint64_t block = gm_dtype_is_quant(dtype) ? gm_quant_block(dtype) : 1;
         const uint64_t m = shape[0], n = shape[1], k = (shape[2] + block - 1) / block * block;
         const bool by_rows = round < 2 || block > 1, sum = gm_draw_u32(&draw) % 2 != 0;
-        struct gm_tensor inputs[4] = {tensor_draw(&draw, 2, (uint64_t[]){m, k})};
+        struct gm_tensor inputs[4] = {random_tensor_new(&draw, 2, (uint64_t[]){m, k})};
         uint32_t count = 2;
-        inputs[1] = weights_draw(&draw, dtype, by_rows ? n : k, by_rows ? k : n, round == 1);
+        inputs[1] = random_weights_new(&draw, dtype, by_rows ? n : k, by_rows ? k : n, round == 1);
         if (gm_draw_u32(&draw) % 2 != 0)
-            inputs[count++] = tensor_draw(&draw, 1, &n);
+            inputs[count++] = random_tensor_new(&draw, 1, &n);
         if (sum)
-            inputs[count++] = tensor_draw(&draw, 2, (uint64_t[]){m, n});
-        compare(&devices, GM_OP_MATMUL, (uint64_t[]){0, by_rows, 0}, inputs, count, sum, seed);
+            inputs[count++] = random_tensor_new(&draw, 2, (uint64_t[]){m, n});
+        op_results_compare(&devices, GM_OP_MATMUL, (uint64_t[]){0, by_rows, 0}, inputs, count, sum,
+                           seed);
     }
     devices_close(&devices);
 }
@@ -156,15 +157,16 @@ Test(matvec, attention_behind_short_and_long_caches)
         const uint64_t batch = s[0], tokens = s[1], head_dim = s[2], room = s[3];
         struct gm_tensor inputs[7];
         for (uint32_t i = 0; i < 5; i++)
-            inputs[i] = tensor_draw(
+            inputs[i] = random_tensor_new(
                 &draw, 3, (uint64_t[]){batch, i < 3 ? tokens : room, (i == 0 ? 4 : 2) * head_dim});
         if (seed >= 8)
             gm_draw_spoil(&draw, &inputs[seed % 5]);
         inputs[5] = indices_new(1, &tokens, s[4], 0);
         if (s[5] != 0)
             inputs[6] = indices_new(2, (uint64_t[]){batch, room + tokens}, 0, s[5]);
-        compare(&devices, GM_OP_ATTENTION_NEXT, (uint64_t[]){4, 2, gm_attr_from_f32(0.3F)}, inputs,
-                s[5] != 0 ? 7 : 6, false, seed);
+        op_results_compare(&devices, GM_OP_ATTENTION_NEXT,
+                           (uint64_t[]){4, 2, gm_attr_from_f32(0.3F)}, inputs, s[5] != 0 ? 7 : 6,
+                           false, seed);
     }
     devices_close(&devices);
 }

@@ -9,8 +9,8 @@
 #include "core/quant.h"
 #include "devices.h"
 
-static struct gm_tensor tensor_draw(struct gm_draw *draw, enum gm_dtype dtype, uint32_t rank,
-                                    const uint64_t *dims)
+static struct gm_tensor random_tensor_new(struct gm_draw *draw, enum gm_dtype dtype, uint32_t rank,
+                                          const uint64_t *dims)
 {
     struct gm_tensor wide, tensor;
     struct gm_tensor_desc desc = gm_tensor_desc_make(GM_DTYPE_F32, rank, dims);
@@ -77,9 +77,9 @@ static void device_check(const struct test_device *which)
         const uint64_t block = gm_dtype_is_quant(dtype) ? gm_quant_block(dtype) : 8;
         const uint64_t dims[] = {shape[!by_rows], (shape[by_rows] + block - 1) / block * block};
         const uint64_t n = dims[!by_rows], k = dims[by_rows];
-        struct gm_tensor inputs[] = {tensor_draw(&draw, GM_DTYPE_F32, 2, (uint64_t[]){1, k}),
-                                     tensor_draw(&draw, dtype, 2, dims),
-                                     tensor_draw(&draw, GM_DTYPE_F32, 1, &n)};
+        struct gm_tensor inputs[] = {random_tensor_new(&draw, GM_DTYPE_F32, 2, (uint64_t[]){1, k}),
+                                     random_tensor_new(&draw, dtype, 2, dims),
+                                     random_tensor_new(&draw, GM_DTYPE_F32, 1, &n)};
         if (seed >= 50)
             special_values_inject(&inputs[1]);
         struct gm_tensor y[] = {multiply(device, inputs, 2 + (seed % 2), by_rows),

@@ -12,8 +12,8 @@ struct fit {
     double recomputed; /* the fraction of the task's operations that run twice */
 };
 
-static struct fit fit_of(const struct gm_program *program, uint64_t device_bytes,
-                         uint64_t host_bytes)
+static struct fit memory_needs_plan(const struct gm_program *program, uint64_t device_bytes,
+                                    uint64_t host_bytes)
 {
     struct gm_plan *plan;
     const struct gm_plan_limits limits = {device_bytes, host_bytes, 0};
@@ -37,7 +37,8 @@ Test(memory_8b, it_fits_the_cards_that_people_rent_out)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct gm_program *program =
             shape_program(&(struct shape){shape_llama_8b, 1, cases[i].tokens, 16, cases[i].base});
-        const struct fit fit = fit_of(program, cases[i].device_bytes, cases[i].host_bytes);
+        const struct fit fit =
+            memory_needs_plan(program, cases[i].device_bytes, cases[i].host_bytes);
         cr_assert_leq(fit.device_bytes, cases[i].device_bytes, "case %zu", i);
         cr_assert_leq(fit.recomputed, 0.3501, "case %zu", i);
         gm_program_free(program);
@@ -52,7 +53,7 @@ Test(memory_8b, norms_after_the_branches_leave_checkpoints_too)
         "\"sliding_window\":1024}";
     struct gm_program *program =
         shape_program(&(struct shape){gemma_12b, 1, 2048, 16, GM_DTYPE_NF4});
-    cr_assert_leq(fit_of(program, 15 * GB, 0).device_bytes, 15 * GB);
+    cr_assert_leq(memory_needs_plan(program, 15 * GB, 0).device_bytes, 15 * GB);
     gm_program_free(program);
 }
 
@@ -60,7 +61,7 @@ Test(memory_8b, a_preference_pair_takes_no_more_than_a_sample_of_its_tokens)
 {
     struct gm_program *program =
         shape_dpo_program(&(struct shape){shape_llama_8b, 1, 1024, 16, GM_DTYPE_NF4});
-    const struct fit fit = fit_of(program, 17 * GB / 2, 0);
+    const struct fit fit = memory_needs_plan(program, 17 * GB / 2, 0);
     cr_assert_leq(fit.device_bytes, 17 * GB / 2);
     cr_assert_leq(fit.recomputed, 0.3501);
     gm_program_free(program);
@@ -72,7 +73,7 @@ Test(memory_8b, more_memory_means_less_recomputation_and_none_when_all_fits)
         shape_program(&(struct shape){shape_llama_8b, 1, 2048, 16, GM_DTYPE_BF16});
     struct fit before = {.recomputed = 1};
     for (uint64_t limit = 20 * GB; limit <= 40 * GB; limit += 4 * GB) {
-        const struct fit fit = fit_of(program, limit, 64 * GB);
+        const struct fit fit = memory_needs_plan(program, limit, 64 * GB);
         cr_assert(fit.device_bytes <= limit && fit.host_bytes == 0);
         cr_assert_lt(fit.recomputed, before.recomputed);
         cr_assert(fit.recomputed == 0 || fit.device_bytes > limit - GB, "it drops too much");
@@ -104,7 +105,8 @@ Test(memory_8b, the_largest_program_of_long_lives_is_planned)
         y = gm_builder_node(b, GM_OP_MUL, 2, (gm_value[]){y, links[i]}, NULL, 0, NULL);
     gm_builder_output(b, "y", y);
     cr_assert_eq(gm_builder_finish(b, &program, NULL), GM_OK);
-    cr_assert_leq(fit_of(program, 0, 0).device_bytes, fit_of(program, UINT64_MAX, 0).device_bytes);
+    cr_assert_leq(memory_needs_plan(program, 0, 0).device_bytes,
+                  memory_needs_plan(program, UINT64_MAX, 0).device_bytes);
     gm_mem_free(links);
     gm_program_free(program);
 }

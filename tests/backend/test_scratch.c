@@ -11,7 +11,7 @@ enum { KINDS = sizeof PROFILES / sizeof *PROFILES };
 
 /* Checks that the plan and its scratch memory fit in `device_bytes`, on a small and a large GPU,
    and under each kind of profile. */
-static void expect_within(const struct shape *shape, uint64_t host_bytes, uint64_t device_bytes)
+static void plan_fits_expect(const struct shape *shape, uint64_t host_bytes, uint64_t device_bytes)
 {
     struct gm_program *program = shape_program(shape);
     for (int i = 0; i < 2 * KINDS; i++) {
@@ -36,12 +36,12 @@ static void expect_within(const struct shape *shape, uint64_t host_bytes, uint64
 Test(scratch, an_8b_adapter_fits_its_cards_with_the_scratch_memory_counted)
 {
     struct shape shape = {shape_llama_8b, 1, 2048, 16, GM_DTYPE_NF4};
-    expect_within(&shape, 0, 8500 * MB);
-    expect_within(&shape, 32000 * MB, 4000 * MB);
+    plan_fits_expect(&shape, 0, 8500 * MB);
+    plan_fits_expect(&shape, 32000 * MB, 4000 * MB);
     shape.base = GM_DTYPE_BF16;
     shape.seq = 8192;
-    expect_within(&shape, 0, 24000 * MB);
-    expect_within(&shape, 32000 * MB, 7000 * MB);
+    plan_fits_expect(&shape, 0, 24000 * MB);
+    plan_fits_expect(&shape, 32000 * MB, 7000 * MB);
 }
 
 #define TIED_LLAMA(sizes)                                                                          \

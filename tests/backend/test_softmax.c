@@ -19,7 +19,7 @@ static struct gm_tensor_desc matrix(uint64_t rows, uint64_t cols)
     return gm_tensor_desc_make(GM_DTYPE_F32, 2, (uint64_t[]){rows, cols});
 }
 
-static struct gm_tensor drawn(struct gm_tensor_desc desc, uint64_t seed)
+static struct gm_tensor random_tensor_new(struct gm_tensor_desc desc, uint64_t seed)
 {
     struct gm_tensor tensor;
     cr_assert_eq(gm_host_tensor_new(&desc, &tensor, NULL), GM_OK);
@@ -95,7 +95,7 @@ Test(softmax, gives_hidden_keys_no_weight_and_a_row_without_keys_what_pytorch_gi
     test_on_each_device(masks_check);
 }
 
-static void bits_check(struct gm_device *device)
+static void permute_bits_check(struct gm_device *device)
 {
     uint32_t x[] = {0x80000000, 0x00000001, 0xff800000, 0x3f800001, 0xffc01234, 0x7f7fffff};
     const uint32_t y[] = {0x80000000, 0x3f800001, 0x00000001, 0x7fc00000, 0xff800000, 0x7f7fffff};
@@ -115,7 +115,7 @@ static void bits_check(struct gm_device *device)
 
 Test(permute, keeps_every_bit_but_those_of_a_nan_under_every_profile)
 {
-    test_on_each_device(bits_check);
+    test_on_each_device(permute_bits_check);
 }
 
 /* Builds a softmax and its gradient. Nothing reads `scores` and `dy` afterwards, so both operations
@@ -137,12 +137,13 @@ static struct gm_builder *softmax_and_grad_build(struct gm_tensor_desc desc, uin
     return b;
 }
 
-static void places_check(struct gm_device *device)
+static void in_place_softmax_check(struct gm_device *device)
 {
     static const uint64_t shapes[][2] = {{11, 70}, {2, 4100}};
     struct gm_device *reference = test_reference_open();
     for (size_t i = 0; i < 2 * COUNT(shapes); i++) {
-        struct gm_tensor x = drawn(matrix(shapes[i / 2][0], shapes[i / 2][1]), i), want[3], got;
+        struct gm_tensor x = random_tensor_new(matrix(shapes[i / 2][0], shapes[i / 2][1]), i),
+                         want[3], got;
         builder_run(reference, softmax_and_grad_build(x.desc, i % 2, true), GM_PROFILE_EXACT, &x,
                     want);
         for (size_t p = 0; p < COUNT(PROFILES); p++) {
@@ -159,13 +160,13 @@ static void places_check(struct gm_device *device)
 
 Test(softmax, has_the_same_bits_in_place_and_under_every_profile)
 {
-    test_on_each_device(places_check);
+    test_on_each_device(in_place_softmax_check);
 }
 
 enum { BATCH = 2, TOKENS = 19, HEADS = 3, HEAD = 16, WIDTH = HEADS * HEAD };
 enum { Q, K, V, TARGET, MASK, INPUTS, OUTPUTS = 4 };
 
-static gm_value by_hand(struct gm_builder *b, const gm_value *in, uint64_t scale)
+static gm_value unfused_attention_add(struct gm_builder *b, const gm_value *in, uint64_t scale)
 {
     const uint64_t split[] = {BATCH, HEADS, TOKENS, HEAD}, joined[] = {BATCH, TOKENS, WIDTH};
     gm_value heads[3];
@@ -188,7 +189,7 @@ static struct gm_builder *attention_build(const struct gm_tensor *inputs, bool f
     for (int i = 0; i < INPUTS; i++)
         in[i] = gm_builder_input(b, GM_SOURCE_TENSOR, names[i], inputs[i].desc);
     const gm_value o = fused ? gm_builder_node(b, GM_OP_ATTENTION, 3, in, attrs, 0, NULL)
-                             : by_hand(b, in, attrs[3]);
+                             : unfused_attention_add(b, in, attrs[3]);
     gm_autodiff(b, binary(b, GM_OP_MSE, o, in[TARGET], NULL), 3, in, gradients);
     gm_builder_output(b, "o", o);
     for (int i = Q; i <= V; i++)
@@ -200,8 +201,8 @@ static void attention_inputs_draw(struct gm_tensor inputs[INPUTS])
 {
     const uint64_t tokens[] = {BATCH, TOKENS, WIDTH}, scores[] = {BATCH, HEADS, TOKENS, TOKENS};
     for (int i = 0; i < MASK; i++)
-        inputs[i] = drawn(gm_tensor_desc_make(GM_DTYPE_F32, 3, tokens), (uint64_t)i);
-    inputs[MASK] = drawn(gm_tensor_desc_make(GM_DTYPE_F32, 4, scores), 0);
+        inputs[i] = random_tensor_new(gm_tensor_desc_make(GM_DTYPE_F32, 3, tokens), (uint64_t)i);
+    inputs[MASK] = random_tensor_new(gm_tensor_desc_make(GM_DTYPE_F32, 4, scores), 0);
     for (uint64_t i = 0; i < gm_tensor_count(&inputs[MASK].desc); i++)
         ((float *)inputs[MASK].data)[i] = i % TOKENS > i / TOKENS % TOKENS ? -1e30f : 0;
 }

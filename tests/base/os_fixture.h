@@ -34,7 +34,7 @@ static inline void text_write(const char *path, const char *text)
     OK(gm_file_write(path, 0644, (struct gm_bytes){(const uint8_t *)text, strlen(text)}, &err));
 }
 
-static inline void text_is(struct gm_file *file, const char *expected)
+static inline void file_text_expect(struct gm_file *file, const char *expected)
 {
     char text[64] = "";
     size_t got;
@@ -45,7 +45,7 @@ static inline void text_is(struct gm_file *file, const char *expected)
 
 /* Checks the paths' last components against `expected`, in which each is followed by a space. Frees
    the list. */
-static inline void names_are(struct gm_names *names, const char *expected)
+static inline void names_expect(struct gm_names *names, const char *expected)
 {
     char text[256] = "";
     for (size_t i = 0; i < names->count; i++)
@@ -54,11 +54,11 @@ static inline void names_are(struct gm_names *names, const char *expected)
     gm_names_fini(names);
 }
 
-static inline void file_is(const char *path, const char *expected)
+static inline void path_text_expect(const char *path, const char *expected)
 {
     struct gm_file *file;
     OK(gm_file_open(path, GM_FILE_READ, &file, &err));
-    text_is(file, expected);
+    file_text_expect(file, expected);
     gm_file_close(&file);
 }
 

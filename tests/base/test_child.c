@@ -22,7 +22,7 @@ static struct gm_child shell_start(const char *script, enum gm_child_output outp
 }
 
 /* Gives the child `input`, and collects its output until every writer has closed that. */
-static void child_talk(struct gm_child *child, struct gm_bytes input, struct gm_buf *output)
+static void child_communicate(struct gm_child *child, struct gm_bytes input, struct gm_buf *output)
 {
     gm_buf_init(output, 2 * FLOOD_BYTES);
     while (child->output != 0) {
@@ -43,7 +43,7 @@ Test(child, more_than_a_pipe_holds_passes_both_ways)
     uint8_t *flood = gm_mem_new(FLOOD_BYTES, 1);
     struct gm_buf output;
     struct gm_child child = shell_start("cat; echo error >&2; exit 3", GM_CHILD_ALL_TO_PIPE, NULL);
-    child_talk(&child, (struct gm_bytes){flood, FLOOD_BYTES}, &output);
+    child_communicate(&child, (struct gm_bytes){flood, FLOOD_BYTES}, &output);
     cr_assert_eq(output.size_bytes, FLOOD_BYTES + 6);
     cr_assert_arr_eq(output.data + FLOOD_BYTES, "error\n", 6);
     cr_assert_eq(gm_child_wait(&child), 3);
@@ -59,7 +59,7 @@ Test(child, killing_the_group_ends_what_an_ended_child_has_left_behind)
     cr_assert_eq(gm_child_wait(&child), 0);
     gm_child_kill_group(&child);
     /* This returns only if `sleep`, which holds the pipe, was killed too. */
-    child_talk(&child, (struct gm_bytes){0}, &output);
+    child_communicate(&child, (struct gm_bytes){0}, &output);
     cr_assert_eq(output.size_bytes, 0);
     gm_buf_fini(&output);
 }

@@ -28,8 +28,8 @@ Test(file_name, names_of_one_file_on_windows_fold_alike)
 
 Test(file_name, the_absolute_paths_of_both_systems_are_known_on_each)
 {
-    cr_assert(gm_path_is_absolute_somewhere("/a") && gm_path_is_absolute_somewhere("C:/a"));
-    cr_assert(gm_path_is_absolute_somewhere("z:\\a") && gm_path_is_absolute_somewhere("\\\\a\\b"));
-    cr_assert(!gm_path_is_absolute_somewhere("org/name") && !gm_path_is_absolute_somewhere(""));
-    cr_assert(!gm_path_is_absolute_somewhere("c:a") && !gm_path_is_absolute_somewhere("hf://a"));
+    cr_assert(gm_path_is_absolute_on_any_os("/a") && gm_path_is_absolute_on_any_os("C:/a"));
+    cr_assert(gm_path_is_absolute_on_any_os("z:\\a") && gm_path_is_absolute_on_any_os("\\\\a\\b"));
+    cr_assert(!gm_path_is_absolute_on_any_os("org/name") && !gm_path_is_absolute_on_any_os(""));
+    cr_assert(!gm_path_is_absolute_on_any_os("c:a") && !gm_path_is_absolute_on_any_os("hf://a"));
 }

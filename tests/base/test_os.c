@@ -23,8 +23,8 @@ Test(os, a_file_is_replaced_while_a_reader_keeps_the_old_one)
     OK(gm_file_open(IN(folder, "a"), GM_FILE_READ, &old, &err));
     text_write(IN(folder, "a"), "new\n");
     OK(gm_file_open(IN(folder, "a"), GM_FILE_READ, &fresh, &err));
-    text_is(old, "old\r\n");
-    text_is(fresh, "new\n");
+    file_text_expect(old, "old\r\n");
+    file_text_expect(fresh, "new\n");
     OK(gm_file_info(old, &before, &err));
     OK(gm_file_info(fresh, &after, &err));
     cr_assert(!gm_file_id_equal(before.id, after.id));
@@ -86,7 +86,7 @@ Test(os, a_lock_excludes_another_lock_but_no_reader_and_ends_with_its_file)
     cr_assert_eq(gm_file_lock(IN(folder, "a"), &second, &err), GM_BUSY);
     cr_assert_null(second);
     OK(gm_file_open(IN(folder, "a"), GM_FILE_READ, &reader, &err));
-    text_is(reader, "text");
+    file_text_expect(reader, "text");
     gm_file_close(&first);
     OK(gm_file_lock(IN(folder, "a"), &second, &err));
     gm_file_close(&second);
@@ -121,7 +121,7 @@ Test(os, streams_append_and_read_lines_with_every_byte)
     (void)fprintf(gm_file_stdio(file), "t%co", '\0');
     OK(gm_file_sync(file, &err));
     cr_assert_eq(gm_path_size_bytes(IN(folder, "a")), 8);
-    OK(gm_file_finish(&file, &err));
+    OK(gm_file_close_checked(&file, &err));
     OK(gm_file_open(IN(folder, "a"), GM_FILE_READ | GM_FILE_STDIO, &file, &err));
     cr_assert_eq(gm_stdio_line_read(gm_file_stdio(file), &line, &room), 5);
     cr_assert_eq(gm_stdio_line_read(gm_file_stdio(file), &line, &room), 3);
@@ -151,7 +151,7 @@ Test(os, links_lead_to_the_same_file)
     text_write(IN(folder, "a"), "text");
     text_write(IN(folder, "b"), "text");
     OK(gm_path_link(IN(folder, "a"), IN(folder, "hard"), &err));
-    OK(gm_path_alias("a", IN(folder, "alias"), &err));
+    OK(gm_path_symlink_or_link("a", IN(folder, "alias"), &err));
     cr_assert_eq(gm_path_link(IN(folder, "a"), IN(folder, "b"), &err), GM_EXISTS);
     cr_assert(gm_path_is_same(IN(folder, "hard"), IN(folder, "alias")));
     cr_assert(!gm_path_is_same(IN(folder, "a"), IN(folder, "b")));
@@ -174,14 +174,14 @@ Test(os, listings_and_patterns_are_sorted_by_bytes)
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
         text_write(IN(folder, files[i]), "x");
     OK(gm_dir_list(folder, &names, &err));
-    names_are(&names, ".c.txt Z.txt a[1].csv b.txt sub \xc3\xa4 .txt ");
+    names_expect(&names, ".c.txt Z.txt a[1].csv b.txt sub \xc3\xa4 .txt ");
     OK(gm_pattern_find(IN(folder, "*.txt"), &names));
     OK(gm_pattern_find(IN(folder, "a\\[?].csv"), &names));
     OK(gm_pattern_find(IN(folder, "[r-t]*/*"), &names));
     OK(gm_pattern_find(IN(folder, "none/*"), &names));
-    names_are(&names, "Z.txt b.txt \xc3\xa4 .txt a[1].csv deep ");
+    names_expect(&names, "Z.txt b.txt \xc3\xa4 .txt a[1].csv deep ");
     OK(gm_dir_tree_find(folder, &names));
-    names_are(&names, "top sub deep ");
+    names_expect(&names, "top sub deep ");
     cr_assert_eq(gm_dir_list(IN(folder, "none"), &names, &err), GM_NOT_FOUND);
     cr_assert_eq(names.count, 0);
     cr_assert(gm_pattern_matches("*.t?t", ".a/b.txt") && !gm_pattern_matches("[!a]*", "ab"));
@@ -207,13 +207,13 @@ Test(os, an_open_folder_follows_a_move_until_it_is_redirected)
     cr_assert(gm_path_is_file(IN(folder, "moved/whole")));
     for (int i = 0; i < 2; i++) {
         OK(gm_dir_names(dir, &names, &err));
-        names_are(&names, "whole ");
+        names_expect(&names, "whole ");
     }
     OK(gm_dir_open(IN(folder, "store"), &other, &err));
-    OK(gm_dir_redirect(dir, other, &err));
+    OK(gm_dir_handle_retarget(dir, other, &err));
     gm_dir_close(&other);
     OK(gm_dir_names(dir, &names, &err));
-    names_are(&names, "");
+    names_expect(&names, "");
     gm_file_close(&file);
     gm_dir_close(&dir);
     gm_scratch_remove(folder);
@@ -332,7 +332,7 @@ Test(os, the_machine_describes_itself)
     gm_machine_names_read(&names);
     cr_assert(names.system[0] != '\0' && names.architecture[0] != '\0');
     cr_assert(gm_machine_cpu_count() > 0 && gm_machine_memory_bytes() > (64 << 20));
-    OK(gm_path_disk(gm_user_temporary(), &disk, &err));
+    OK(gm_path_disk_space(gm_user_temporary(), &disk, &err));
     cr_assert(disk.available_bytes <= disk.free_bytes && disk.free_bytes <= disk.size_bytes);
     cr_assert(gm_calendar_utc(4107542400, &date)); /* 1 March 2100, which follows no leap day */
     cr_assert(date.tm_year == 200 && date.tm_mon == 2 && date.tm_mday == 1);
@@ -349,7 +349,7 @@ Test(os, pages_are_zeroed_and_a_locale_is_restored)
     gm_pages_free(pages, size_bytes);
 
     struct gm_locale *c = gm_locale_c_new(), *before = gm_locale_use(c);
-    cr_assert(before == gm_locale_host() && gm_locale_current() == c);
+    cr_assert(before == gm_locale_global() && gm_locale_current() == c);
     cr_assert_eq(gm_locale_use(before), c);
     gm_locale_free(c);
 }

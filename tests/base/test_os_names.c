@@ -21,8 +21,8 @@ Test(os, a_checkpoint_is_replaced_while_its_weights_are_open)
     OK(gm_path_name_sync(IN(out, "best"), &err));
     gm_tree_remove(IN(out, "old"));
     cr_assert(!gm_path_is_taken(IN(out, "old/weights")) && !gm_path_is_taken(IN(out, "new")));
-    text_is(weights, "step 1");
-    file_is(IN(out, "best/weights"), "step 2");
+    file_text_expect(weights, "step 1");
+    path_text_expect(IN(out, "best/weights"), "step 2");
     gm_file_close(&weights);
     gm_scratch_remove(out);
 }
@@ -41,13 +41,13 @@ Test(os, open_files_that_were_replaced_or_removed_leave_nothing_behind)
     OK(gm_path_remove(IN(folder, "in/a"), &err));
     cr_assert(!gm_path_is_taken(IN(folder, "in/a")));
     text_write(IN(folder, "in/a"), "third");
-    text_is(replaced, "first");
-    text_is(removed, "second");
+    file_text_expect(replaced, "first");
+    file_text_expect(removed, "second");
     gm_file_close(&replaced);
     gm_file_close(&removed);
     OK(gm_dir_list(IN(folder, "in"), &names, &err));
-    names_are(&names, "a ");
-    file_is(IN(folder, "in/a"), "third");
+    names_expect(&names, "a ");
+    path_text_expect(IN(folder, "in/a"), "third");
     gm_scratch_remove(folder);
 }
 
@@ -87,7 +87,7 @@ Test(os, appenders_write_to_the_end_also_after_a_cut)
     OK(gm_file_resize(first, 3, &err));
     OK(gm_file_write_all(second, "two", 3, &err));
     OK(gm_file_write_all(first, "three", 5, &err));
-    file_is(IN(folder, "log"), "onetwothree");
+    path_text_expect(IN(folder, "log"), "onetwothree");
     gm_file_close(&first);
     gm_file_close(&second);
     gm_scratch_remove(folder);
@@ -122,14 +122,14 @@ Test(os, a_path_may_be_long_and_have_spaces_and_any_letters)
     OK(gm_dir_write_check(deep, &err));
     text_write(IN(deep, "a.txt"), "old");
     text_write(IN(deep, "a.txt"), "new");
-    OK(gm_path_alias("a.txt", IN(deep, "b.txt"), &err));
+    OK(gm_path_symlink_or_link("a.txt", IN(deep, "b.txt"), &err));
     OK(gm_pattern_find(IN(folder, "*/*/*/*/*/*/*/d*7/?.txt"), &names));
     cr_assert(names.count == 2 && strcmp(names.names[1], IN(deep, "b.txt")) == 0);
     gm_names_fini(&names);
     OK(gm_path_resolve(IN(deep, "a.txt"), real, &err));
     cr_assert_not_null(strstr(real, deep + strlen(folder)), "%s", real);
-    OK(gm_path_disk(real, &disk, &err));
-    file_is(IN(deep, "b.txt"), "new");
+    OK(gm_path_disk_space(real, &disk, &err));
+    path_text_expect(IN(deep, "b.txt"), "new");
     (void)snprintf(real, sizeof real, "%s", folder);
     gm_scratch_remove(folder);
     cr_assert(!gm_path_exists(real));
@@ -212,12 +212,12 @@ Test(os, patterns_find_hidden_names_and_folders_only_when_asked)
     OK(gm_pattern_find(IN(pattern, "*.txt"), &names));
     OK(gm_pattern_find(IN(pattern, "*/none"), &names));
     OK(gm_pattern_find(IN(folder, "*"), &names));
-    names_are(&names, "");
+    names_expect(&names, "");
     OK(gm_pattern_find(IN(pattern, ".*.txt"), &names));
     OK(gm_pattern_find(IN(pattern, "*/z.txt"), &names));
     OK(gm_pattern_find(IN(pattern, "y.TXT"), &names));
     OK(gm_pattern_find(IN(pattern, "*/"), &names));
     cr_assert_str_eq(names.names[3], IN(folder, "sub/"));
-    names_are(&names, ".x.txt z.txt y.TXT  ");
+    names_expect(&names, ".x.txt z.txt y.TXT  ");
     gm_scratch_remove(scratch);
 }

@@ -90,7 +90,7 @@ const struct gm_message *payday_address_register(struct payday *payday, int who,
     return reply;
 }
 
-static void sum_check(const struct gm_broker *broker)
+static void ledger_zero_sum_check(const struct gm_broker *broker)
 {
     int64_t sum = 0;
     for (size_t i = 0; i < broker->ledger.account_count; i++)
@@ -118,5 +118,5 @@ void payday_settle(struct payday *payday)
             memcpy(ask.settle.after, row, GM_ACCOUNT_SIZE);
         }
     }
-    sum_check(payday->story.desk.broker);
+    ledger_zero_sum_check(payday->story.desk.broker);
 }

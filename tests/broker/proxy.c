@@ -16,7 +16,7 @@ static struct sockaddr_in loopback(uint16_t port)
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
 }
 
-static void pair_add(struct proxy *proxy)
+static void connection_accept(struct proxy *proxy)
 {
     const struct sockaddr_in target = loopback(proxy->target);
     cr_assert_lt(proxy->count, PROXY_SOCKETS_MAX);
@@ -68,7 +68,7 @@ static void *proxy_main(void *arg)
                 bytes_forward(proxy, i);
         }
         if (polls[count].revents != 0)
-            pair_add(proxy);
+            connection_accept(proxy);
     }
     return NULL;
 }

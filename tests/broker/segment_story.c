@@ -64,7 +64,7 @@ const struct gm_broker_job *market_job(const struct market *market)
     return gm_broker_job_find(market->story.desk.broker, &id);
 }
 
-static void checks_note(struct market *market)
+static void pending_checks_record(struct market *market)
 {
     const struct gm_broker_out *out = &market->story.desk.out;
     for (size_t i = 0; i < out->check_count; i++) {
@@ -86,7 +86,7 @@ const struct gm_message *market_ask(struct market *market, int who,
         market->check_count = 0;
     }
     const struct gm_message *reply = gm_desk_ask(&market->story.desk, who, message);
-    checks_note(market);
+    pending_checks_record(market);
     return reply;
 }
 
@@ -94,7 +94,7 @@ void market_wait(struct market *market, uint64_t seconds, const struct run *cons
 {
     for (uint64_t passed = 0; passed < seconds; passed += 5) {
         gm_desk_tick(&market->story.desk, seconds - passed < 5 ? (seconds - passed) * 1000 : 5000);
-        checks_note(market);
+        pending_checks_record(market);
         for (const struct run *const *run = alive; run != NULL && *run != NULL; run++) {
             struct gm_message beat = {.type = GM_MESSAGE_HEARTBEAT};
             memcpy(beat.heartbeat.lease, (*run)->lease.lease, GM_ID_BYTES);
@@ -115,7 +115,7 @@ void market_checked(struct market *market, size_t at, struct gm_broker_checked c
         checked.proof = (struct gm_bytes){proof, sizeof proof};
     market->checks[at] = market->checks[--market->check_count];
     gm_desk_event(&market->story.desk, &event);
-    checks_note(market);
+    pending_checks_record(market);
 }
 
 void market_check(struct market *market, enum gm_broker_outcome outcome)
@@ -140,7 +140,8 @@ struct gm_msg_job_audit market_report(struct market *market)
     return market_ask(market, BUYER, &ask)->job_audit;
 }
 
-static bool explains(struct market *market, int who, struct gm_bytes what, const char *words)
+static bool explanation_contains(struct market *market, int who, struct gm_bytes what,
+                                 const char *words)
 {
     const struct gm_message ask = {.type = GM_MESSAGE_EXPLAIN_ASK, .explain_ask = {what}};
     const struct gm_bytes text = gm_desk_ask(&market->story.desk, who, &ask)->explain.text;
@@ -151,13 +152,14 @@ static bool explains(struct market *market, int who, struct gm_bytes what, const
 
 bool market_explains(struct market *market, const char *words)
 {
-    return explains(market, BUYER, (struct gm_bytes){market->story.job, GM_ID_BYTES}, words);
+    return explanation_contains(market, BUYER, (struct gm_bytes){market->story.job, GM_ID_BYTES},
+                                words);
 }
 
 bool market_explains_key(struct market *market, int who, const char *words)
 {
     const struct gm_bytes key = {market->story.desk.keys[who].public_key.bytes, GM_KEY_BYTES};
-    return explains(market, who, key, words);
+    return explanation_contains(market, who, key, words);
 }
 
 void market_establish(struct market *market, int who, double weight)
@@ -224,7 +226,7 @@ void market_convict(struct market *market, int who)
 
 void market_restore(struct market *market)
 {
-    cr_assert_eq(gm_broker_restored_mark(market->story.desk.store, NULL), GM_OK);
+    cr_assert_eq(gm_broker_restore_marker_write(market->story.desk.store, NULL), GM_OK);
     gm_desk_restart(&market->story.desk);
     market_wait(market, 5, NULL);
 }
@@ -302,7 +304,8 @@ static void head_sign(const struct market *market, const struct run *run, bool d
     cr_assert_eq(gm_attestation_sign(&said, &market->story.desk.keys[run->who], out, NULL), GM_OK);
 }
 
-static uint32_t validation_of(const struct market *market, const struct run *run, uint32_t step)
+static uint32_t reported_validation_loss(const struct market *market, const struct run *run,
+                                         uint32_t step)
 {
     if (!gm_graph_evaluates(&market->story.lab.recipe, step))
         return GM_STEP_NO_LOSS;
@@ -322,7 +325,8 @@ static void step_add(const struct market *market, struct run *run, struct gm_buf
     const struct gm_step_commit commit = {
         .state = gm_state_root(run->state, run->plan.state_count),
         .loss = step,
-        .validation = {step == 0 ? 1000 : GM_STEP_NO_LOSS, validation_of(market, run, step + 1)},
+        .validation = {step == 0 ? 1000 : GM_STEP_NO_LOSS,
+                       reported_validation_loss(market, run, step + 1)},
         .task_count = gm_segment_task_count(&market->story.lab.recipe, step),
         .attestations = names};
     gm_step_commit_encode(&commit, steps);
@@ -331,7 +335,7 @@ static void step_add(const struct market *market, struct run *run, struct gm_buf
                                          .state = commit.state};
 }
 
-static void committed_take(struct run *run, const struct gm_msg_committed *said)
+static void commit_reply_record(struct run *run, const struct gm_msg_committed *said)
 {
     struct gm_bytes queries = said->queries;
     uint8_t nonce[GM_NONCE_BYTES];
@@ -363,7 +367,7 @@ const struct gm_message *run_commit(struct market *market, struct run *run, uint
     message.commit.results = gm_buf_view(&results);
     const struct gm_message *reply = market_ask(market, run->who, &message);
     if (reply->type == GM_MESSAGE_COMMITTED)
-        committed_take(run, &reply->committed);
+        commit_reply_record(run, &reply->committed);
     gm_buf_fini(&steps);
     gm_buf_fini(&token);
     gm_buf_fini(&results);

@@ -29,7 +29,7 @@ static void market_close(void)
 
 TestSuite(absence, .init = market_begin, .fini = market_close);
 
-static void suspend(uint64_t ms)
+static void system_suspend_simulate(uint64_t ms)
 {
     desk->unix_ms += ms;
     desk->suspended_ms += ms;
@@ -61,7 +61,7 @@ Test(absence, a_late_tick_moves_no_deadline)
 Test(absence, a_worker_has_a_minute_to_return)
 {
     run_commit(&market, &run, 2);
-    suspend(HOUR_MS);
+    system_suspend_simulate(HOUR_MS);
     market_wait(&market, RETURN_S, NULL);
     run_deliver(&market, &run);
     cr_assert_eq(market_job(&market)->step, run.plan.count);
@@ -71,7 +71,7 @@ Test(absence, a_worker_has_a_minute_to_return)
 Test(absence, drawn_audits_stay_owed)
 {
     run_commit(&market, &run, run.plan.count);
-    suspend(HOUR_MS);
+    system_suspend_simulate(HOUR_MS);
     run_attest(&market, &run, false);
     story_expect_error(run_upload(&market, &run), GM_NOT_FOUND);
     market_wait(&market, RETURN_S + 10, NULL);
@@ -86,7 +86,7 @@ Test(absence, a_dispute_outlasts_a_week_of_sleep)
     cr_assert(run_begin(&market, SECOND, &replay));
     run_deliver(&market, &replay);
     market_sleep(&market, 2);
-    suspend((uint64_t)7 * 24 * HOUR_MS);
+    system_suspend_simulate((uint64_t)7 * 24 * HOUR_MS);
     market_wait(&market, 5, NULL);
     cr_assert_eq(gm_desk_job(desk, market.story.job).disputes, 1);
 }

@@ -48,7 +48,7 @@ static void job_open(uint32_t best_step)
 
 /* Asks for the state at `step`, and returns the step of the one that the buyer gets, or 0 for
    none. */
-static uint64_t state_step(uint64_t step)
+static uint64_t served_state_step(uint64_t step)
 {
     struct gm_message ask = {.type = GM_MESSAGE_STATE_ASK, .state_ask = {.step = step}};
     memcpy(ask.state_ask.job, story.job, GM_ID_BYTES);
@@ -56,7 +56,7 @@ static uint64_t state_step(uint64_t step)
     return reply->type == GM_MESSAGE_STATE_INFO ? reply->state_info.step : 0;
 }
 
-static void expect_end(uint32_t last, uint32_t best)
+static void job_end_expect(uint32_t last, uint32_t best)
 {
     const struct gm_msg_job_info said = info(&story);
     cr_assert(said.state == GM_JOB_DONE && said.doubtful_steps == 0 && !said.rechecking);
@@ -64,7 +64,7 @@ static void expect_end(uint32_t last, uint32_t best)
     cr_assert_eq(said.left_nano, 0, "what was not spent is refunded");
     cr_assert_eq(status_says(&story, "stopped early"), last < STEPS);
     gm_desk_restart(&story.desk);
-    cr_assert_eq(state_step(GM_STATE_BEST), best);
+    cr_assert_eq(served_state_step(GM_STATE_BEST), best);
     /* The reference run has no early stopping or checkpoints, and must give the same weights. */
     save_every = patience = 0;
     cr_assert(weights_are_right(&story, last));
@@ -78,8 +78,8 @@ Test(best, a_job_stops_early_across_restarts_and_shows_its_last_step)
     const uint64_t before_nano = balance(&story, BUYER);
     (void)run(&story, true);
     cr_assert_gt(balance(&story, BUYER) - before_nano, story.desk.budget_nano / 4 * 3);
-    cr_assert_eq(state_step(49), 49, "the buyer can recompute the last step");
-    expect_end(50, 30);
+    cr_assert_eq(served_state_step(49), 49, "the buyer can recompute the last step");
+    job_end_expect(50, 30);
 }
 
 Test(best, no_step_begins_before_an_evaluation_that_may_end_the_job)
@@ -95,7 +95,7 @@ Test(best, no_step_begins_before_an_evaluation_that_may_end_the_job)
     }
     cr_assert(task_do(&story, HONEST, false));
     (void)run(&story, false);
-    expect_end(20, 10);
+    job_end_expect(20, 10);
 }
 
 /* The broker reads an evaluation's newest result first, and then the others in order, which decides
@@ -116,7 +116,7 @@ Test(best, an_evaluation_keeps_its_results_across_restarts_and_repeats_only_lost
     cr_assert(task_do(&story, HONEST, false));
     cr_assert_eq(gm_best_loss(gm_buf_view(&job_of(&story)->losses.curve), 10), dip);
     (void)run(&story, false);
-    expect_end(20, 10);
+    job_end_expect(20, 10);
 }
 
 Test(best, a_late_evaluation_still_has_its_state)
@@ -133,11 +133,11 @@ Test(best, a_late_evaluation_still_has_its_state)
     memset(&story.work, 0, sizeof story.work);
     cr_assert_eq(gm_desk_attest(&story.desk, HOUSE, &late)->type, GM_MESSAGE_RECEIPT);
     run_to(&story, 35);
-    cr_assert_eq(state_step(GM_STATE_BEST), 20);
+    cr_assert_eq(served_state_step(GM_STATE_BEST), 20);
     (void)gm_desk_upload(&story.desk, HOUSE, &late);
     gm_handwork_fini(&late);
     (void)run(&story, false);
-    expect_end(STEPS, 10);
+    job_end_expect(STEPS, 10);
 }
 
 Test(best, the_newest_checkpoints_outlast_the_job_unless_the_disk_is_full)
@@ -146,22 +146,22 @@ Test(best, the_newest_checkpoints_outlast_the_job_unless_the_disk_is_full)
     job_open(10);
     (void)run(&story, false);
     for (uint32_t step = 75; step < STEPS; step += save_every)
-        cr_assert_eq(state_step(step), step);
-    cr_assert_eq(state_step(60), 0);
+        cr_assert_eq(served_state_step(step), step);
+    cr_assert_eq(served_state_step(60), 0);
     disk_used_bytes = 90;
     gm_desk_tick(&story.desk, 1000);
-    cr_assert_eq(state_step(75), 0);
-    expect_end(STEPS, 10);
+    cr_assert_eq(served_state_step(75), 0);
+    job_end_expect(STEPS, 10);
 }
 
 Test(best, any_job_keeps_its_best_state_while_there_is_room)
 {
     job_open(30);
     (void)run(&story, false);
-    cr_assert_eq(state_step(GM_STATE_BEST), 30);
+    cr_assert_eq(served_state_step(GM_STATE_BEST), 30);
     disk_used_bytes = 90;
     gm_desk_tick(&story.desk, 1000);
-    expect_end(STEPS, STEPS);
+    job_end_expect(STEPS, STEPS);
 }
 
 /* Raises the price so far that no budget can pay for another task. */
@@ -211,7 +211,7 @@ Test(best, a_recheck_that_cannot_pay_for_the_deciding_evaluation_does_not_end_th
 
 /* A cheat in step 25 moves the lowest validation loss from step `honest` to `lied`. The cheater is
    caught when the job reaches step `caught`, or after its end if that is 0. */
-static void lie_undo(uint32_t lied, uint32_t caught, uint32_t honest)
+static void best_step_recovery_check(uint32_t lied, uint32_t caught, uint32_t honest)
 {
     patience = 2;
     job_open(honest);
@@ -231,20 +231,20 @@ static void lie_undo(uint32_t lied, uint32_t caught, uint32_t honest)
     cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, story.desk.budget_nano)->type,
                  GM_MESSAGE_OK);
     (void)run(&story, true);
-    expect_end(honest + 20, honest);
+    job_end_expect(honest + 20, honest);
 }
 
 Test(best, a_recheck_stops_a_running_job_before_its_newest_state_and_has_the_earlier_best)
 {
-    lie_undo(30, 45, 20);
+    best_step_recovery_check(30, 45, 20);
 }
 
 Test(best, a_recheck_shortens_a_finished_job)
 {
-    lie_undo(50, 0, 30);
+    best_step_recovery_check(50, 0, 30);
 }
 
 Test(best, a_recheck_carries_a_finished_job_on)
 {
-    lie_undo(30, 0, 70);
+    best_step_recovery_check(30, 0, 70);
 }

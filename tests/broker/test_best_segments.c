@@ -14,7 +14,7 @@ static void job_open(uint32_t save_every, uint32_t patience)
     market.best_step = 75;
 }
 
-static void expect_end(uint32_t last)
+static void job_end_expect(uint32_t last)
 {
     for (struct run run; run_await(&market, FIRST, &run);)
         run_deliver(&market, &run);
@@ -29,7 +29,7 @@ Test(best_segments, a_job_stops_early_and_pays_for_no_step_beyond)
 {
     job_open(0, 2);
     market.restarts = true;
-    expect_end(125);
+    job_end_expect(125);
     cr_assert_eq(market_report(&market).segment_steps, 125);
     story_fini(&market.story);
 }
@@ -46,13 +46,14 @@ Test(best_segments, a_worker_that_still_uploads_the_last_state_gets_no_further_s
     cr_assert(!run_begin(&market, FIRST, &next));
     (void)run_upload(&market, &run);
     market_check(&market, GM_BROKER_OUTCOME_RIGHT);
-    expect_end(125);
+    job_end_expect(125);
     story_fini(&market.story);
 }
 
 /* A worker reports validation losses that are lowest at step `lied` instead of `honest`, until it
    is caught at step `caught`. It also forges the state at step `forged`, unless that is NO_STEP. */
-static void lie_undo(uint32_t forged, uint32_t lied, uint32_t caught, uint32_t honest)
+static void best_step_recovery_check(uint32_t forged, uint32_t lied, uint32_t caught,
+                                     uint32_t honest)
 {
     struct run run;
     job_open(0, 2);
@@ -68,16 +69,16 @@ static void lie_undo(uint32_t forged, uint32_t lied, uint32_t caught, uint32_t h
     market.best_step = honest;
     (void)run_all(&market, FIRST);
     market_wait(&market, 200, NULL);
-    expect_end(honest + 50);
+    job_end_expect(honest + 50);
     cr_assert_eq(market_job(&market)->doubtful_steps, 0);
     story_fini(&market.story);
 }
 
 Test(best_segments, after_a_ban_the_losses_of_the_recheck_decide)
 {
-    lie_undo(20, 200, 150, 50);
-    lie_undo(NO_STEP, 200, 150, 50);
-    lie_undo(20, 50, 75, 150);
+    best_step_recovery_check(20, 200, 150, 50);
+    best_step_recovery_check(NO_STEP, 200, 150, 50);
+    best_step_recovery_check(20, 50, 75, 150);
 }
 
 /* Lets two workers take segments in turn until none is left or a dispute begins, and returns the
@@ -102,7 +103,7 @@ Test(best_segments, a_second_key_replays_each_evaluating_step_and_no_other)
 {
     job_open(0, 2);
     cr_assert_eq(workers_alternate(), 125 / 25);
-    expect_end(125);
+    job_end_expect(125);
     story_fini(&market.story);
 }
 
@@ -120,13 +121,13 @@ Test(best_segments, segments_end_where_the_job_saves)
 {
     job_open(111, 0);
     market.story.desk.roomy = true;
-    expect_end(400);
+    job_end_expect(400);
     for (uint32_t step = 111; step < 400; step += 111)
         cr_assert_not_null(gm_broker_kept_find(market_job(&market), step));
     story_fini(&market.story);
 }
 
-static void shard_expect(uint64_t features)
+static void shard_lease_expect(uint64_t features)
 {
     struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK,
                              .lease_ask = {.request = {1},
@@ -147,7 +148,7 @@ static void shard_expect(uint64_t features)
 Test(best_segments, an_older_worker_gets_no_segment_whose_recipe_it_could_not_read)
 {
     job_open(0, 2);
-    shard_expect(GM_FEATURE_BEST - 1);
+    shard_lease_expect(GM_FEATURE_BEST - 1);
 }
 
 Test(best_segments, nor_one_whose_evaluations_have_several_tasks)
@@ -155,5 +156,5 @@ Test(best_segments, nor_one_whose_evaluations_have_several_tasks)
     struct gm_lab_options options = market_options(400);
     options.evaluate_tasks = 2;
     market_open(&market, &options, 0);
-    shard_expect(GM_FEATURE_VERSION_3 - 1);
+    shard_lease_expect(GM_FEATURE_VERSION_3 - 1);
 }

@@ -31,7 +31,7 @@ static uint64_t account_balance_nano(enum gm_account_kind kind, int who)
     return gm_broker_balance(desk->broker, gm_account_make(kind, desk->keys[who].public_key.bytes));
 }
 
-static void sum_expect(void)
+static void ledger_zero_sum_expect(void)
 {
     const struct gm_broker *broker = payday.story.desk.broker;
     int64_t sum = 0;
@@ -116,13 +116,13 @@ Test(bond_request_send, brings_back_a_part_of_the_fee_and_returns_after_notice)
     payday_wait(&payday, 1);
     cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), before + earned);
     cr_assert_eq(account_balance_nano(GM_ACCOUNT_STAKE, GM_DESK_WORKER), 0);
-    sum_expect();
+    ledger_zero_sum_expect();
     payday_close(&payday);
 }
 
 /* Runs one step. Worker `first` computes one gradient, `others` the rest, and the trusted worker
    whatever else the step needs. */
-static void step_do(int first, int others)
+static void training_step_run(int first, int others)
 {
     struct story *story = &payday.story;
     const uint32_t step = story->desk.broker->jobs[0]->step;
@@ -132,7 +132,7 @@ static void step_do(int first, int others)
         (void)gm_desk_work(&story->desk, GM_DESK_HOUSE, &story->lab, payday.request++);
 }
 
-static void lie(int who)
+static void wrong_result_deliver(int who)
 {
     struct story *story = &payday.story;
     story_begin(story, who, payday.request++);
@@ -148,13 +148,13 @@ static void lie(int who)
 static void staked_cheater_catch(uint64_t bond_nano, uint64_t *harm, uint64_t *left)
 {
     payday_open(&payday, &shared, 2);
-    step_do(GM_DESK_WORKER, GM_DESK_OTHER);
+    training_step_run(GM_DESK_WORKER, GM_DESK_OTHER);
     payday_credit(&payday, GM_DESK_WORKER, bond_nano, false);
     cr_assert_eq(bond_request_send(GM_DESK_WORKER, bond_nano, false), GM_MESSAGE_OK);
     /* A withdrawn stake can still be slashed until its notice period ends. */
     cr_assert_eq(bond_request_send(GM_DESK_WORKER, bond_nano, true), GM_MESSAGE_OK);
-    step_do(GM_DESK_WORKER, GM_DESK_OTHER);
-    lie(GM_DESK_WORKER);
+    training_step_run(GM_DESK_WORKER, GM_DESK_OTHER);
+    wrong_result_deliver(GM_DESK_WORKER);
     const struct gm_broker *broker = payday.story.desk.broker;
     char told[256] = "";
     gm_broker_stake_describe(
@@ -168,8 +168,8 @@ static void staked_cheater_catch(uint64_t bond_nano, uint64_t *harm, uint64_t *l
         gm_desk_ask(&payday.story.desk, GM_DESK_WORKER, &back)->error.text;
     (void)snprintf(told, sizeof told, "%.*s", (int)refusal.size_bytes, (const char *)refusal.data);
     cr_assert_not_null(strstr(told, "banned"), "%s", told);
-    step_do(GM_DESK_OTHER, GM_DESK_OTHER);
-    step_do(GM_DESK_OTHER, GM_DESK_OTHER);
+    training_step_run(GM_DESK_OTHER, GM_DESK_OTHER);
+    training_step_run(GM_DESK_OTHER, GM_DESK_OTHER);
     cr_assert_eq(broker->jobs[0]->doubtful_steps, 0);
     cr_assert_eq(broker->ledger.debt_count, 1);
     *harm = broker->ledger.debts[0]->nano;
@@ -181,7 +181,7 @@ static void staked_cheater_catch(uint64_t bond_nano, uint64_t *harm, uint64_t *l
     cr_assert_eq(account_balance_nano(GM_ACCOUNT_STAKE, GM_DESK_WORKER), 0);
     cr_assert_eq(payday.story.desk.broker->ledger.debt_count, 0);
     *left = payday.story.desk.broker->jobs[0]->budget.returned_nano - *left;
-    sum_expect();
+    ledger_zero_sum_expect();
 }
 
 Test(bond_request_send, of_a_liar_pays_who_was_harmed_and_half_of_the_rest_is_burnt)

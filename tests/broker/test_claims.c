@@ -18,12 +18,12 @@ static void market_close(void)
 
 TestSuite(claims, .fini = market_close);
 
-static struct gm_msg_job_info info(void)
+static struct gm_msg_job_info job_info(void)
 {
     return gm_desk_job(&market.story.desk, market.story.job);
 }
 
-static void nan_claim(uint32_t steps)
+static void nan_result_deliver(uint32_t steps)
 {
     run_commit(&market, &run, steps);
     run_answer(&market, &run);
@@ -32,7 +32,7 @@ static void nan_claim(uint32_t steps)
     market_check(&market, GM_BROKER_OUTCOME_RIGHT);
 }
 
-static void open_with(uint32_t replicate_ppm)
+static void three_worker_market_open(uint32_t replicate_ppm)
 {
     struct gm_lab_options options = market_options(STEPS);
     options.replicate_ppm = replicate_ppm;
@@ -45,37 +45,37 @@ static void open_with(uint32_t replicate_ppm)
 
 /* Workers FIRST and SECOND both claim NaN after `steps` steps. THIRD is honest, but has almost no
    weight (recent verified work). */
-static void two_keys_claim(uint32_t steps, bool third_is_there)
+static void two_workers_claim_nan(uint32_t steps, bool third_is_there)
 {
     cr_assert(run_begin(&market, FIRST, &run));
     if (third_is_there && run_begin(&market, THIRD, &sides[0]))
         run_deliver(&market, &sides[0]); /* THIRD repeats FIRST's segment. */
-    nan_claim(steps);
+    nan_result_deliver(steps);
     cr_assert(run_begin(&market, SECOND, &run) && run.plan.count == 1);
-    nan_claim(0);
+    nan_result_deliver(0);
     market_wait(&market, 5, NULL);
 }
 
-static void third_refutes(void)
+static void nan_claim_refute(void)
 {
-    cr_assert_eq(info().state, GM_JOB_RUNNING);
+    cr_assert_eq(job_info().state, GM_JOB_RUNNING);
     cr_assert(run_begin(&market, THIRD, &run) && run.plan.first == CLAIMED);
     run_deliver(&market, &run);
-    cr_assert(info().step == CLAIMED + 1 && info().disputes == 1);
+    cr_assert(job_info().step == CLAIMED + 1 && job_info().disputes == 1);
 }
 
-static void expect_right_end(void)
+static void correct_finish_expect(void)
 {
     while (run_await(&market, THIRD, &run))
         run_deliver(&market, &run);
-    cr_assert(info().state == GM_JOB_DONE && market_is_right(&market));
+    cr_assert(job_info().state == GM_JOB_DONE && market_is_right(&market));
 }
 
 Test(claims, a_finite_result_convicts_each_claimant_in_turn)
 {
-    open_with(0);
-    two_keys_claim(CLAIMED, true);
-    third_refutes();
+    three_worker_market_open(0);
+    two_workers_claim_nan(CLAIMED, true);
+    nan_claim_refute();
     for (int i = 0; i < 2; i++) {
         const int liar = i == 0 ? FIRST : SECOND;
         gm_desk_restart(&market.story.desk);
@@ -87,15 +87,15 @@ Test(claims, a_finite_result_convicts_each_claimant_in_turn)
         sides_decide(&market, &sides[0], &sides[1], GM_QUERY_CHUNKS);
         cr_assert(story_standing(&market.story, liar).banned && market_earned(&market, liar) == 0);
     }
-    expect_right_end();
+    correct_finish_expect();
 }
 
 Test(claims, claimants_that_stay_away_lose_their_trust_and_delay_no_step)
 {
-    open_with(0);
-    two_keys_claim(CLAIMED, true);
-    third_refutes();
-    expect_right_end();
+    three_worker_market_open(0);
+    two_workers_claim_nan(CLAIMED, true);
+    nan_claim_refute();
+    correct_finish_expect();
     market_sleep(&market, 15);
     cr_assert_eq(story_standing(&market.story, FIRST).verified_flops, 0);
     cr_assert_eq(story_standing(&market.story, SECOND).verified_flops, 0);
@@ -104,63 +104,64 @@ Test(claims, claimants_that_stay_away_lose_their_trust_and_delay_no_step)
 
 /* Finishes the job while the two workers that claimed NaN stay away, so that only THIRD vouches for
    the disputed step. */
-static void claimants_vanish(void)
+static void job_finish_without_liars(void)
 {
-    open_with(0);
-    two_keys_claim(CLAIMED, true);
-    third_refutes();
-    expect_right_end();
-    cr_assert(info().disputed_steps == 1 && info().doubtful_steps == 0);
+    three_worker_market_open(0);
+    two_workers_claim_nan(CLAIMED, true);
+    nan_claim_refute();
+    correct_finish_expect();
+    cr_assert(job_info().disputed_steps == 1 && job_info().doubtful_steps == 0);
 }
 
 static void recheck_run(int who, int beside)
 {
     cr_assert_eq(market_recheck(&market), GM_MESSAGE_OK);
     gm_desk_restart(&market.story.desk);
-    for (int i = 0; i < 200 && info().rechecking; i++) {
+    for (int i = 0; i < 200 && job_info().rechecking; i++) {
         run_all(&market, who);
         run_all(&market, beside);
         market_wait(&market, 5, NULL);
     }
-    cr_assert(!info().rechecking && info().doubtful_steps == 0 && market_is_right(&market));
+    cr_assert(!job_info().rechecking && job_info().doubtful_steps == 0 && market_is_right(&market));
 }
 
 Test(claims, a_trusted_recheck_clears_the_step_of_absent_claimants_and_costs_nobody_their_pay)
 {
-    claimants_vanish();
+    job_finish_without_liars();
     market_ban(&market, FIRST);
     recheck_run(HOUSE, HOUSE);
-    cr_assert(info().disputed_steps == 0 && info().trusted_steps >= 1);
+    cr_assert(job_info().disputed_steps == 0 && job_info().trusted_steps >= 1);
     market_sleep(&market, 15);
     cr_assert_eq(market_earned(&market, THIRD), market_flops(&market, CLAIMED, STEPS - CLAIMED));
 }
 
 Test(claims, a_recheck_by_one_key_clears_nothing_and_can_be_repeated_with_two)
 {
-    claimants_vanish();
+    job_finish_without_liars();
     recheck_run(THIRD, THIRD);
-    cr_assert_eq(info().disputed_steps, 1);
+    cr_assert_eq(job_info().disputed_steps, 1);
     market_establish(&market, FOURTH, 1);
     recheck_run(THIRD, FOURTH);
-    cr_assert_eq(info().disputed_steps, 0);
+    cr_assert_eq(job_info().disputed_steps, 0);
 }
 
 Test(claims, two_keys_clear_it_although_a_further_claim_waits_for_its_turn)
 {
-    claimants_vanish();
+    job_finish_without_liars();
     market_establish(&market, FOURTH, 1);
     recheck_run(THIRD, FOURTH);
-    cr_assert_eq(info().disputed_steps, 0);
+    cr_assert_eq(job_info().disputed_steps, 0);
 }
 
 Test(claims, a_recheck_that_is_refused_leaves_no_doubt_behind)
 {
     struct gm_message ask = {.type = GM_MESSAGE_BUDGET,
                              .budget = {.request = {77}, .nano = 1, .recheck = GM_RECHECK_PAY}};
-    claimants_vanish();
+    job_finish_without_liars();
     memcpy(ask.budget.job, market.story.job, GM_ID_BYTES);
     story_expect_error(market_ask(&market, BUYER, &ask), GM_REFUSED);
-    cr_assert(info().disputed_steps == 1 && info().doubtful_steps == 0 && !info().rechecking);
+    cr_assert(job_info().disputed_steps == 1 && job_info().doubtful_steps == 0 &&
+              !job_info().rechecking);
 }
 
 Test(claims, a_trusted_worker_that_arrives_refutes_them_in_shards)
@@ -169,8 +170,8 @@ Test(claims, a_trusted_worker_that_arrives_refutes_them_in_shards)
         .type = GM_MESSAGE_HELLO,
         .hello = {.flops_per_s = 1000000000, .profiles = GM_PROFILES_ALL}};
     struct story *story = &market.story;
-    open_with(0);
-    two_keys_claim(0, true);
+    three_worker_market_open(0);
+    two_workers_claim_nan(0, true);
     market_ask(&market, HOUSE, &hello);
     if (gm_desk_lease(&story->desk, HOUSE, 99)->type != GM_MESSAGE_LEASE)
         market_wait(&market, 3, NULL);
@@ -183,40 +184,41 @@ Test(claims, a_trusted_worker_that_arrives_refutes_them_in_shards)
 
 Test(claims, the_twin_is_asked_too)
 {
-    open_with(GM_PPM);
-    two_keys_claim(CLAIMED, true);
+    three_worker_market_open(GM_PPM);
+    two_workers_claim_nan(CLAIMED, true);
     cr_assert(sides[0].plan.untraced);
-    third_refutes();
+    nan_claim_refute();
 }
 
 Test(claims, a_restart_does_not_leave_the_claimants_alone_on_the_panel)
 {
-    open_with(0);
-    two_keys_claim(CLAIMED, true);
+    three_worker_market_open(0);
+    two_workers_claim_nan(CLAIMED, true);
     gm_desk_restart(&market.story.desk);
     cr_assert_not(run_begin(&market, SECOND, &run));
     market_wait(&market, 10, NULL);
     cr_assert_not(run_begin(&market, FIRST, &run));
-    third_refutes();
+    nan_claim_refute();
 }
 
 Test(claims, the_buyer_contests_the_end_and_the_same_keys_cannot_repeat_it)
 {
-    open_with(0);
-    two_keys_claim(CLAIMED, false);
-    cr_assert(info().state == GM_JOB_DIVERGED && info().contestable && info().left_nano == 0);
+    three_worker_market_open(0);
+    two_workers_claim_nan(CLAIMED, false);
+    cr_assert(job_info().state == GM_JOB_DIVERGED && job_info().contestable &&
+              job_info().left_nano == 0);
     gm_desk_restart(&market.story.desk);
     market_wait(&market, 60, NULL);
     cr_assert_eq(market_recheck(&market), GM_MESSAGE_OK);
-    two_keys_claim(0, false);
+    two_workers_claim_nan(0, false);
     market_sleep(&market, 1);
-    third_refutes();
-    expect_right_end();
+    nan_claim_refute();
+    correct_finish_expect();
 }
 
 Test(claims, established_keys_that_take_turns_at_stalling_stand_back)
 {
-    open_with(0);
+    three_worker_market_open(0);
     for (int i = 0; i < 4; i++) {
         cr_assert(run_begin(&market, i % 2 == 0 ? FIRST : SECOND, &run));
         run_attest(&market, &run, false); /* The run ends without a single step. */

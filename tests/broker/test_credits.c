@@ -20,8 +20,8 @@ enum { OPERATOR = 1 };
 static const uint64_t PRICE = 7 * GM_COST_UNIT / 3 + 1;
 static const uint64_t DAY_MS = 24 * 60 * 60 * 1000;
 
-static const struct gm_message *credit(struct gm_desk *desk, int who, int key, uint64_t nano,
-                                       bool out, uint8_t request)
+static const struct gm_message *credit_send(struct gm_desk *desk, int who, int key, uint64_t nano,
+                                            bool out, uint8_t request)
 {
     struct gm_message message = {.type = GM_MESSAGE_CREDIT,
                                  .credit = {.request = {request}, .nano = nano, .out = out}};
@@ -68,11 +68,11 @@ static void desk_open(struct story *story, const struct gm_lab_options *options,
     story->desk.config.fee_ppm = 100000;
     story->desk.config.notice_ms = 0;
     gm_desk_restart(&story->desk);
-    cr_assert_eq(credit(&story->desk, OPERATOR, GM_DESK_REQUESTER, nano, false, 1)->type,
+    cr_assert_eq(credit_send(&story->desk, OPERATOR, GM_DESK_REQUESTER, nano, false, 1)->type,
                  GM_MESSAGE_OK);
 }
 
-static int64_t sum_of(const struct gm_desk *desk)
+static int64_t ledger_balance_sum(const struct gm_desk *desk)
 {
     int64_t sum = 0;
     for (size_t i = 0; i < desk->broker->ledger.account_count; i++)
@@ -97,15 +97,17 @@ Test(credits, come_in_and_go_out_by_the_operators_word_alone_and_once)
     struct story story;
     desk_open(&story, &story_usual, 1000);
     struct gm_desk *desk = &story.desk;
-    story_expect_error(credit(desk, GM_DESK_HOUSE, GM_DESK_HOUSE, 5, false, 2), GM_REFUSED);
-    story_expect_error(credit(desk, OPERATOR, GM_DESK_REQUESTER, 1001, true, 2), GM_REFUSED);
-    story_expect_error(credit(desk, OPERATOR, GM_DESK_REQUESTER, INT64_MAX, false, 2), GM_LIMIT);
+    story_expect_error(credit_send(desk, GM_DESK_HOUSE, GM_DESK_HOUSE, 5, false, 2), GM_REFUSED);
+    story_expect_error(credit_send(desk, OPERATOR, GM_DESK_REQUESTER, 1001, true, 2), GM_REFUSED);
+    story_expect_error(credit_send(desk, OPERATOR, GM_DESK_REQUESTER, INT64_MAX, false, 2),
+                       GM_LIMIT);
     for (int i = 0; i < 3; i++) { /* Repeat the same request, as if the replies were lost. */
-        cr_assert_eq(credit(desk, OPERATOR, GM_DESK_REQUESTER, 300, true, 3)->type, GM_MESSAGE_OK);
+        cr_assert_eq(credit_send(desk, OPERATOR, GM_DESK_REQUESTER, 300, true, 3)->type,
+                     GM_MESSAGE_OK);
         gm_desk_restart(desk);
     }
     cr_assert_eq(account(desk, GM_DESK_REQUESTER).free_nano, 700);
-    cr_assert_eq(sum_of(desk), 0);
+    cr_assert_eq(ledger_balance_sum(desk), 0);
     gm_lab_fini(&story.lab);
     gm_desk_fini(desk);
 }
@@ -140,7 +142,7 @@ Test(credits, the_budget_of_a_forgotten_job_returns)
         /* The refund includes what the job had already spent. */
         cr_assert_eq(account(desk, GM_DESK_REQUESTER).free_nano, all_nano);
     }
-    cr_assert_eq(sum_of(desk), 0);
+    cr_assert_eq(ledger_balance_sum(desk), 0);
     gm_store_close(day);
     story_fini(&story);
 }
@@ -177,7 +179,7 @@ Test(credits, accepted_work_is_paid_from_the_budget_and_the_rest_returns)
     cr_assert_eq(after.held_nano, 0);
     cr_assert_eq(after.free_nano, earned - earned / 10);
     cr_assert_eq(account(desk, OPERATOR).free_nano, house + earned / 10);
-    cr_assert_eq(sum_of(desk), 0);
+    cr_assert_eq(ledger_balance_sum(desk), 0);
     story_fini(&story);
 }
 
@@ -253,7 +255,7 @@ Test(credits, what_a_liar_still_holds_goes_back_to_the_job)
     cr_assert_eq(after.held_nano + after.free_nano + after.earned_nano, 0);
     cr_assert_not_null(strstr(text_of(after.text), "banned"));
     cr_assert_eq(gm_desk_job(desk, story.job).left_nano, left + held);
-    cr_assert_eq(sum_of(desk), 0);
+    cr_assert_eq(ledger_balance_sum(desk), 0);
     story_fini(&story);
 }
 

@@ -20,18 +20,18 @@ static void market_close(void)
 
 TestSuite(disputes, .fini = market_close);
 
-static struct gm_msg_job_info info(void)
+static struct gm_msg_job_info job_info(void)
 {
     return gm_desk_job(&market.story.desk, market.story.job);
 }
 
-static uint64_t pay(uint32_t steps)
+static uint64_t steps_pay_nano(uint32_t steps)
 {
     return market_flops(&market, 0, steps);
 }
 
 /* Has worker FIRST deliver its segment, while SECOND is connected. Worker `liar` forges a step. */
-static void first_run(int liar)
+static void first_segment_deliver(int liar)
 {
     struct gm_lab_options options = market_options(STEPS);
     options.replay_ppm = GM_PPM;
@@ -54,12 +54,12 @@ static void replay_run(int who, struct run *run)
 /* Opens a dispute: the first run and its replay are both delivered, and differ. */
 static void dispute_open(int liar)
 {
-    first_run(liar);
+    first_segment_deliver(liar);
     replay_run(SECOND, &replay);
-    cr_assert(info().disputes == 1 && info().disputed_steps == STEPS - 1);
+    cr_assert(job_info().disputes == 1 && job_info().disputed_steps == STEPS - 1);
 }
 
-static void sides_begin(void)
+static void dispute_sides_begin(void)
 {
     side_begin(&market, FIRST, &sides[0]);
     side_begin(&market, SECOND, &sides[1]);
@@ -68,7 +68,7 @@ static void sides_begin(void)
 
 /* Has one side of the dispute answer a query, wait for the other side for as long as the broker
    asks it to, and leave. */
-static void side_visit(int who, enum gm_query_kind kind)
+static void side_answer_and_leave(int who, enum gm_query_kind kind)
 {
     struct run side;
     side_begin(&market, who, &side);
@@ -89,43 +89,44 @@ static const struct gm_broker_worker *worker_of(int who)
     return gm_broker_worker_find(desk->broker, &desk->keys[who].public_key);
 }
 
-static void expect_right_end(int who)
+static void correct_finish_expect(int who)
 {
     for (int i = 0; i < 4; i++) {
         run_all(&market, who);
         market_wait(&market, 200, NULL);
     }
-    cr_assert(info().state == GM_JOB_DONE && market_is_right(&market));
-    cr_assert_eq(info().doubtful_steps, 0);
-    cr_assert_leq(market_report(&market).segment_steps, info().step, "each counts once");
+    cr_assert(job_info().state == GM_JOB_DONE && market_is_right(&market));
+    cr_assert_eq(job_info().doubtful_steps, 0);
+    cr_assert_leq(market_report(&market).segment_steps, job_info().step, "each counts once");
 }
 
 Test(disputes, two_keys_that_agree_are_both_paid)
 {
-    first_run(0);
+    first_segment_deliver(0);
     replay_run(SECOND, &replay);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1));
-    cr_assert_eq(market_earned(&market, SECOND), pay(STEPS - 1));
+    cr_assert_eq(market_earned(&market, FIRST), steps_pay_nano(STEPS - 1));
+    cr_assert_eq(market_earned(&market, SECOND), steps_pay_nano(STEPS - 1));
     cr_assert_eq(market_report(&market).segment_replayed, STEPS - 1);
 }
 
 Test(disputes, without_a_second_key_the_segment_is_paid_and_reported)
 {
-    first_run(0);
+    first_segment_deliver(0);
     market_wait(&market, 200, NULL);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1));
+    cr_assert_eq(market_earned(&market, FIRST), steps_pay_nano(STEPS - 1));
     cr_assert_eq(market_report(&market).segment_unreplayed, STEPS - 1);
 }
 
 Test(disputes, a_forged_step_is_proven_and_recomputed)
 {
     dispute_open(FIRST);
-    sides_begin();
+    dispute_sides_begin();
     sides_decide(&market, &sides[0], &sides[1], GM_QUERY_TRACE);
     cr_assert(is_banned(FIRST));
     cr_assert_eq(market_earned(&market, FIRST), 0);
-    cr_assert_eq(market_earned(&market, SECOND), pay(STEPS - 1) + pay(FORGED + 1), "its rerun too");
-    expect_right_end(SECOND);
+    cr_assert_eq(market_earned(&market, SECOND),
+                 steps_pay_nano(STEPS - 1) + steps_pay_nano(FORGED + 1), "its rerun too");
+    correct_finish_expect(SECOND);
 }
 
 Test(disputes, both_sides_are_told_the_held_pay_and_its_deadline)
@@ -137,10 +138,11 @@ Test(disputes, both_sides_are_told_the_held_pay_and_its_deadline)
     for (int i = 0; i < 2; i++) {
         const struct gm_msg_earnings *told =
             &market_ask(&market, i == 0 ? FIRST : SECOND, &ask)->earnings;
-        cr_assert(told->disputed_nano == pay(STEPS - 1) && told->deadline_unix_s == deadline_s);
+        cr_assert(told->disputed_nano == steps_pay_nano(STEPS - 1) &&
+                  told->deadline_unix_s == deadline_s);
     }
     cr_assert_eq(market_ask(&market, THIRD, &ask)->earnings.disputes, 0);
-    sides_begin();
+    dispute_sides_begin();
     sides_decide(&market, &sides[0], &sides[1], GM_QUERY_TRACE);
     cr_assert_eq(market_ask(&market, SECOND, &ask)->earnings.disputes, 0);
 }
@@ -149,7 +151,7 @@ Test(disputes, a_restart_in_every_round_changes_nothing)
 {
     dispute_open(FIRST);
     market.restarts = true;
-    sides_begin();
+    dispute_sides_begin();
     for (enum gm_query_kind kind = GM_QUERY_TRACE; kind <= GM_QUERY_TILE; kind++) {
         market_check(&market, GM_BROKER_OUTCOME_RIGHT);
         side_answer(&market, &sides[0], kind);
@@ -161,34 +163,35 @@ Test(disputes, a_restart_in_every_round_changes_nothing)
 Test(disputes, a_false_replay_is_proven)
 {
     dispute_open(SECOND);
-    sides_begin();
+    dispute_sides_begin();
     sides_decide(&market, &sides[1], &sides[0], GM_QUERY_TRACE);
     cr_assert(is_banned(SECOND));
     cr_assert_eq(market_earned(&market, SECOND), 0);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1) + pay(FORGED + 1));
-    expect_right_end(FIRST);
-    cr_assert_eq(info().rewinds, 0);
+    cr_assert_eq(market_earned(&market, FIRST),
+                 steps_pay_nano(STEPS - 1) + steps_pay_nano(FORGED + 1));
+    correct_finish_expect(FIRST);
+    cr_assert_eq(job_info().rewinds, 0);
 }
 
 Test(disputes, the_job_ends_while_the_disputed_pay_is_held)
 {
     dispute_open(FIRST);
-    expect_right_end(THIRD);
-    cr_assert(info().disputes == 1 && info().disputed_steps == 0);
+    correct_finish_expect(THIRD);
+    cr_assert(job_info().disputes == 1 && job_info().disputed_steps == 0);
     cr_assert_eq(market_earned(&market, FIRST) + market_earned(&market, SECOND), 0);
-    cr_assert_geq(info().left_nano, 2 * pay(STEPS - 1));
-    sides_begin();
+    cr_assert_geq(job_info().left_nano, 2 * steps_pay_nano(STEPS - 1));
+    dispute_sides_begin();
     sides_decide(&market, &sides[0], &sides[1], GM_QUERY_TRACE);
     market_wait(&market, 5, NULL);
-    cr_assert(is_banned(FIRST) && info().disputes == 0 && info().left_nano == 0);
-    cr_assert_geq(market_earned(&market, SECOND), pay(STEPS - 1));
+    cr_assert(is_banned(FIRST) && job_info().disputes == 0 && job_info().left_nano == 0);
+    cr_assert_geq(market_earned(&market, SECOND), steps_pay_nano(STEPS - 1));
 }
 
 Test(disputes, a_false_replay_has_the_steps_computed_again_only_once)
 {
     dispute_open(SECOND);
-    expect_right_end(THIRD);
-    cr_assert_eq(market_earned(&market, THIRD), pay(STEPS));
+    correct_finish_expect(THIRD);
+    cr_assert_eq(market_earned(&market, THIRD), steps_pay_nano(STEPS));
 }
 
 /* Two colluding workers give the same forged result while the honest first worker is away. */
@@ -198,10 +201,10 @@ Test(disputes, a_worker_that_returns_within_a_week_has_lost_nothing)
     const uint64_t trust = worker_of(FIRST)->verified_flops;
     market.collude = true;
     market.forged[THIRD] = FORGED;
-    side_visit(SECOND, GM_QUERY_TRACE);
+    side_answer_and_leave(SECOND, GM_QUERY_TRACE);
     run_all(&market, THIRD);
     market_sleep(&market, 6);
-    cr_assert(info().disputes == 1 && !is_banned(FIRST));
+    cr_assert(job_info().disputes == 1 && !is_banned(FIRST));
     cr_assert_eq(worker_of(FIRST)->verified_flops, trust);
     side_begin(&market, FIRST, &sides[0]);
     side_answer(&market, &sides[0], GM_QUERY_TRACE);
@@ -210,55 +213,58 @@ Test(disputes, a_worker_that_returns_within_a_week_has_lost_nothing)
     market_wait(&market, 200, (const struct run *const[]){&sides[0], NULL});
     side_end(&market, &sides[0]);
     market_sleep(&market, 8);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1) + pay(FORGED + 1));
+    cr_assert_eq(market_earned(&market, FIRST),
+                 steps_pay_nano(STEPS - 1) + steps_pay_nano(FORGED + 1));
     cr_assert_eq(market_earned(&market, SECOND), 0);
 }
 
 Test(disputes, the_sides_never_have_to_be_there_together)
 {
     dispute_open(FIRST);
-    side_visit(SECOND, GM_QUERY_TRACE);
+    side_answer_and_leave(SECOND, GM_QUERY_TRACE);
     market_sleep(&market, 6);
     gm_desk_restart(&market.story.desk);
-    side_visit(FIRST, GM_QUERY_TRACE);
+    side_answer_and_leave(FIRST, GM_QUERY_TRACE);
     market_check(&market, GM_BROKER_OUTCOME_RIGHT);
     market_sleep(&market, 6);
-    side_visit(FIRST, GM_QUERY_CHUNKS);
-    side_visit(SECOND, GM_QUERY_CHUNKS);
+    side_answer_and_leave(FIRST, GM_QUERY_CHUNKS);
+    side_answer_and_leave(SECOND, GM_QUERY_CHUNKS);
     market_check(&market, GM_BROKER_OUTCOME_RIGHT);
     market_sleep(&market, 6);
     side_begin(&market, FIRST, &sides[0]);
     side_answer(&market, &sides[0], GM_QUERY_TILE);
     market_check(&market, GM_BROKER_OUTCOME_WRONG);
     cr_assert(is_banned(FIRST));
-    cr_assert_eq(market_earned(&market, SECOND), pay(STEPS - 1) + pay(FORGED + 1), "one rerun");
+    cr_assert_eq(market_earned(&market, SECOND),
+                 steps_pay_nano(STEPS - 1) + steps_pay_nano(FORGED + 1), "one rerun");
 }
 
-static void absence_judge(int absent, int present)
+static void absent_side_loss_expect(int absent, int present)
 {
     dispute_open(absent);
     market_establish(&market, absent, 1e12);
     const uint64_t trust = worker_of(absent)->verified_flops;
-    side_visit(present, GM_QUERY_TRACE);
+    side_answer_and_leave(present, GM_QUERY_TRACE);
     market_sleep(&market, 6);
     cr_assert_eq(market_earned(&market, present), 0);
     market_sleep(&market, 1);
-    cr_assert(info().disputes == 0 && !is_banned(absent));
+    cr_assert(job_info().disputes == 0 && !is_banned(absent));
     cr_assert_eq(market_earned(&market, absent), 0);
     cr_assert_eq(gm_broker_weight(worker_of(absent), market.story.desk.unix_ms), 0);
     cr_assert_eq(worker_of(absent)->verified_flops, trust);
-    cr_assert_eq(market_earned(&market, present), pay(STEPS - 1) + pay(FORGED + 1));
-    expect_right_end(present);
+    cr_assert_eq(market_earned(&market, present),
+                 steps_pay_nano(STEPS - 1) + steps_pay_nano(FORGED + 1));
+    correct_finish_expect(present);
 }
 
 Test(disputes, a_first_worker_that_stays_away_loses_that_pay_and_its_weight)
 {
-    absence_judge(FIRST, SECOND);
+    absent_side_loss_expect(FIRST, SECOND);
 }
 
 Test(disputes, so_does_a_replayer)
 {
-    absence_judge(SECOND, FIRST);
+    absent_side_loss_expect(SECOND, FIRST);
 }
 
 Test(disputes, a_side_that_contradicts_its_run_loses_at_once)
@@ -268,9 +274,9 @@ Test(disputes, a_side_that_contradicts_its_run_loses_at_once)
     cr_assert(run_begin(&market, SECOND, &sides[1]));
     run_commit(&market, &sides[1], STEPS);
     market_wait(&market, 5, NULL);
-    cr_assert(info().disputes == 0 && !is_banned(SECOND));
+    cr_assert(job_info().disputes == 0 && !is_banned(SECOND));
     cr_assert_eq(market_earned(&market, SECOND), 0);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1));
+    cr_assert_eq(market_earned(&market, FIRST), steps_pay_nano(STEPS - 1));
 }
 
 Test(disputes, cancelling_neither_pays_the_liar_nor_ends_the_dispute)
@@ -278,42 +284,43 @@ Test(disputes, cancelling_neither_pays_the_liar_nor_ends_the_dispute)
     dispute_open(FIRST);
     market_cancel(&market);
     gm_desk_restart(&market.story.desk);
-    cr_assert(info().state == GM_JOB_CANCELLED && info().disputed_steps == STEPS - 1);
+    cr_assert(job_info().state == GM_JOB_CANCELLED && job_info().disputed_steps == STEPS - 1);
     cr_assert(market_explains(&market, "dispute"));
     cr_assert_eq(market_earned(&market, FIRST), 0);
-    sides_begin();
+    dispute_sides_begin();
     sides_decide(&market, &sides[0], &sides[1], GM_QUERY_TRACE);
     market_wait(&market, 5, NULL);
-    cr_assert(is_banned(FIRST) && info().disputes == 0 && info().left_nano == 0);
+    cr_assert(is_banned(FIRST) && job_info().disputes == 0 && job_info().left_nano == 0);
     cr_assert_eq(market_earned(&market, FIRST), 0);
-    cr_assert_geq(market_earned(&market, SECOND), pay(STEPS - 1));
-    cr_assert_gt(info().doubtful_steps, 0);
+    cr_assert_geq(market_earned(&market, SECOND), steps_pay_nano(STEPS - 1));
+    cr_assert_gt(job_info().doubtful_steps, 0);
 }
 
 Test(disputes, a_cancelled_job_is_clean_again_when_its_worker_wins)
 {
     dispute_open(SECOND);
     market_cancel(&market);
-    cr_assert_gt(info().doubtful_steps, 0);
-    sides_begin();
+    cr_assert_gt(job_info().doubtful_steps, 0);
+    dispute_sides_begin();
     sides_decide(&market, &sides[1], &sides[0], GM_QUERY_TRACE);
     market_wait(&market, 5, NULL);
     gm_desk_restart(&market.story.desk);
-    cr_assert(info().doubtful_steps == 0 && info().single_steps == STEPS - 1);
+    cr_assert(job_info().doubtful_steps == 0 && job_info().single_steps == STEPS - 1);
 }
 
 Test(disputes, the_job_does_not_wait_for_a_side_that_the_operator_bans)
 {
     dispute_open(FIRST);
-    sides_begin();
+    dispute_sides_begin();
     market_ban(&market, FIRST);
     side_answer(&market, &sides[1], GM_QUERY_TRACE);
     market_wait(&market, 130, (const struct run *const[]){&sides[1], NULL});
     side_end(&market, &sides[1]);
-    expect_right_end(SECOND);
+    correct_finish_expect(SECOND);
     market_sleep(&market, 7);
-    cr_assert(info().disputes == 0 && info().left_nano == 0);
-    cr_assert_eq(market_earned(&market, SECOND), pay(STEPS - 1) + pay(FORGED + 1) + pay(STEPS));
+    cr_assert(job_info().disputes == 0 && job_info().left_nano == 0);
+    cr_assert_eq(market_earned(&market, SECOND),
+                 steps_pay_nano(STEPS - 1) + steps_pay_nano(FORGED + 1) + steps_pay_nano(STEPS));
 }
 
 Test(disputes, an_answer_that_comes_after_the_other_side_has_left_is_taken)
@@ -321,7 +328,7 @@ Test(disputes, an_answer_that_comes_after_the_other_side_has_left_is_taken)
     struct gm_message release = {.type = GM_MESSAGE_RELEASE,
                                  .release = {.reason = GM_RELEASE_FAULT}};
     dispute_open(SECOND);
-    sides_begin();
+    dispute_sides_begin();
     memcpy(release.release.lease, sides[1].lease.lease, GM_ID_BYTES);
     market_ask(&market, SECOND, &release);
     side_answer(&market, &sides[0], GM_QUERY_TRACE);
@@ -334,7 +341,7 @@ Test(disputes, an_answer_that_comes_after_the_other_side_has_left_is_taken)
 Test(disputes, what_no_tile_decides_accuses_nobody_and_is_recomputed)
 {
     dispute_open(FIRST);
-    sides_begin();
+    dispute_sides_begin();
     for (enum gm_query_kind kind = GM_QUERY_TRACE; kind <= GM_QUERY_TILE; kind++) {
         market_check(&market, GM_BROKER_OUTCOME_RIGHT);
         side_answer(&market, &sides[0], kind);
@@ -344,9 +351,9 @@ Test(disputes, what_no_tile_decides_accuses_nobody_and_is_recomputed)
     side_end(&market, &sides[0]);
     side_end(&market, &sides[1]);
     market_wait(&market, 200, NULL);
-    cr_assert(!is_banned(FIRST) && info().disputes == 0);
-    cr_assert_gt(info().doubtful_steps, 0);
-    expect_right_end(SECOND);
+    cr_assert(!is_banned(FIRST) && job_info().disputes == 0);
+    cr_assert_gt(job_info().doubtful_steps, 0);
+    correct_finish_expect(SECOND);
 }
 
 /* Makes the first worker's second segment look like trivial work on zeros, both in its run and in
@@ -367,39 +374,39 @@ static void zero_segment_deliver(int liar, struct run *zeros)
     run_deliver(&market, zeros);
     replay_run(SECOND, &replay);
     cr_assert_eq(run_verdict(&market, zeros), GM_VERDICT_PENDING);
-    cr_assert_eq(info().doubtful_steps, 4);
-    expect_right_end(SECOND);
+    cr_assert_eq(job_info().doubtful_steps, 4);
+    correct_finish_expect(SECOND);
 }
 
 Test(disputes, zeros_that_follow_from_a_forged_state_are_not_paid)
 {
     struct run zeros;
     zero_segment_deliver(FIRST, &zeros);
-    cr_assert_eq(market_earned(&market, FIRST), pay(4));
+    cr_assert_eq(market_earned(&market, FIRST), steps_pay_nano(4));
 }
 
 Test(disputes, zeros_that_follow_from_the_job_are_paid_after_a_recheck)
 {
     struct run zeros;
     zero_segment_deliver(0, &zeros);
-    cr_assert_eq(market_earned(&market, FIRST), pay(9));
+    cr_assert_eq(market_earned(&market, FIRST), steps_pay_nano(9));
 }
 
 Test(disputes, a_restore_summons_both_sides_again)
 {
     dispute_open(FIRST);
-    sides_begin();
+    dispute_sides_begin();
     market_restore(&market);
     cr_assert_eq(market_earned(&market, FIRST), 0);
     cr_assert_eq(run_verdict(&market, &replay), GM_VERDICT_PENDING);
-    sides_begin();
+    dispute_sides_begin();
     sides_decide(&market, &sides[0], &sides[1], GM_QUERY_TRACE);
     cr_assert(is_banned(FIRST));
 }
 
 Test(disputes, a_restore_does_not_spare_a_segment_its_replay)
 {
-    first_run(0);
+    first_segment_deliver(0);
     cr_assert(run_begin(&market, SECOND, &replay));
     market_restore(&market);
     replay_run(SECOND, &replay);
@@ -408,7 +415,7 @@ Test(disputes, a_restore_does_not_spare_a_segment_its_replay)
 
 Test(disputes, a_trusted_worker_repeats_an_interrupted_replay_for_free)
 {
-    first_run(0);
+    first_segment_deliver(0);
     cr_assert(run_begin(&market, HOUSE, &replay));
     cr_assert(replay.plan.purpose == GM_SEGMENT_REPLAY && replay.lease.price == PRICE);
     run_commit(&market, &replay, 2);
@@ -422,48 +429,49 @@ Test(disputes, a_trusted_worker_repeats_an_interrupted_replay_for_free)
     cr_assert_eq(market_report(&market).segment_replayed, STEPS - 1);
 }
 
-static void nan_replay(int liar)
+static void nan_replay_deliver(int liar)
 {
-    first_run(liar);
+    first_segment_deliver(liar);
     cr_assert(run_begin(&market, SECOND, &replay));
     run_commit(&market, &replay, FORGED);
     run_answer(&market, &replay);
     market_check(&market, GM_BROKER_OUTCOME_RIGHT);
     run_attest(&market, &replay, true);
     run_upload(&market, &replay);
-    cr_assert(info().disputes == 1 && info().doubtful_steps == 0, "a new key's word is no reason");
+    cr_assert(job_info().disputes == 1 && job_info().doubtful_steps == 0,
+              "a new key's word is no reason");
 }
 
 Test(disputes, a_replay_that_claims_nan_and_cannot_trace_it_voids_nothing)
 {
-    nan_replay(0);
+    nan_replay_deliver(0);
     cr_assert(run_begin(&market, SECOND, &sides[1]));
     run_commit(&market, &sides[1], FORGED);
     run_attest(&market, &sides[1], true);
     run_upload(&market, &sides[1]);
-    cr_assert(info().disputes == 0 && info().doubtful_steps == 0);
+    cr_assert(job_info().disputes == 0 && job_info().doubtful_steps == 0);
     market_wait(&market, 200, NULL);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1));
+    cr_assert_eq(market_earned(&market, FIRST), steps_pay_nano(STEPS - 1));
     cr_assert_eq(market_earned(&market, SECOND), 0);
 }
 
 Test(disputes, a_claim_of_nan_that_is_never_traced_costs_neither_time_nor_a_rerun)
 {
-    nan_replay(0);
+    nan_replay_deliver(0);
     cr_assert(run_begin(&market, FIRST, &first) && first.plan.purpose == GM_SEGMENT_TRAIN);
     run_deliver(&market, &first);
-    expect_right_end(FIRST);
+    correct_finish_expect(FIRST);
     market_sleep(&market, 8);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS));
+    cr_assert_eq(market_earned(&market, FIRST), steps_pay_nano(STEPS));
 }
 
 Test(disputes, a_challenger_that_becomes_established_late_does_not_use_up_the_others_week)
 {
-    nan_replay(0);
+    nan_replay_deliver(0);
     market_sleep(&market, 6);
     market_establish(&market, SECOND, 1);
     market_sleep(&market, 2);
-    cr_assert(info().disputes == 1 && info().doubtful_steps > 0);
+    cr_assert(job_info().disputes == 1 && job_info().doubtful_steps > 0);
     side_begin(&market, FIRST, &sides[0]);
 }
 
@@ -479,13 +487,13 @@ Test(disputes, a_side_is_let_go_when_the_other_one_is_not_connected)
 
 Test(disputes, a_true_claim_of_nan_convicts_the_first_worker)
 {
-    nan_replay(FIRST);
+    nan_replay_deliver(FIRST);
     side_begin(&market, SECOND, &sides[1]);
     run_answer(&market, &sides[1]);
     side_begin(&market, FIRST, &sides[0]);
     run_answer(&market, &sides[0]);
     sides_decide(&market, &sides[0], &sides[1], GM_QUERY_CHUNKS);
-    cr_assert(is_banned(FIRST) && info().doubtful_steps > 0);
+    cr_assert(is_banned(FIRST) && job_info().doubtful_steps > 0);
 }
 
 Test(disputes, states_that_wait_for_a_replay_leave_room_for_it)

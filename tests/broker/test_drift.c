@@ -26,14 +26,14 @@ static int first_alarm_step(double (*value_at)(int step), int steps, uint64_t se
     return 0;
 }
 
-static double falling(int step)
+static double falling_loss(int step)
 {
     return 2 + 4 * exp(-step / 50.0);
 }
 
-static double jumping(int step)
+static double jumping_loss(int step)
 {
-    return step < 300 ? falling(step) : 6;
+    return step < 300 ? falling_loss(step) : 6;
 }
 
 static double isolated_spikes(int step)
@@ -49,7 +49,7 @@ static double sudden_drop(int step)
 Test(drift, what_changes_slowly_or_once_or_to_the_good_is_no_change)
 {
     for (uint64_t seed = 1; seed <= 50; seed++) {
-        cr_assert_eq(first_alarm_step(falling, 5000, seed), 0);
+        cr_assert_eq(first_alarm_step(falling_loss, 5000, seed), 0);
         cr_assert_eq(first_alarm_step(isolated_spikes, 5000, seed), 0);
         cr_assert_eq(first_alarm_step(sudden_drop, 1000, seed), 0);
     }
@@ -58,7 +58,7 @@ Test(drift, what_changes_slowly_or_once_or_to_the_good_is_no_change)
 Test(drift, a_jump_is_noticed_at_once_and_told_once)
 {
     for (uint64_t seed = 1; seed <= 50; seed++)
-        cr_assert_eq(first_alarm_step(jumping, 1000, seed), 301);
+        cr_assert_eq(first_alarm_step(jumping_loss, 1000, seed), 301);
     struct gm_drift drift = {.seen = 0};
     double usual = 0;
     int told = 0;

@@ -43,7 +43,7 @@ static void market_open(struct story *story, uint64_t price, enum gm_profile pro
     story_submit(story);
 }
 
-static struct gm_msg_account account(struct story *story, int who)
+static struct gm_msg_account account_fetch(struct story *story, int who)
 {
     const struct gm_message ask = {.type = GM_MESSAGE_ACCOUNT_ASK};
     const struct gm_message *reply = gm_desk_ask(&story->desk, who, &ask);
@@ -51,7 +51,7 @@ static struct gm_msg_account account(struct story *story, int who)
     return reply->account;
 }
 
-static void cancel(struct story *story)
+static void job_cancel(struct story *story)
 {
     struct gm_message message = {.type = GM_MESSAGE_CANCEL};
     memcpy(message.cancel.job, story->job, GM_ID_BYTES);
@@ -66,7 +66,7 @@ static bool text_contains(struct gm_bytes text, const char *part)
 }
 
 /* Corrupts the Merkle root of the result's trace, and signs it again. */
-static void lie(struct story *story, int who)
+static void trace_root_forge(struct story *story, int who)
 {
     story->work.said.work.trace_root.bytes[0] ^= 1;
     gm_handwork_sign(&story->work, &story->desk.keys[who]);
@@ -91,9 +91,9 @@ Test(fair_pay, a_cancel_pays_once_for_all_that_is_delivered_in_time)
     cr_assert_eq(story_deliver(&story, GM_DESK_WORKER, ++next_request), GM_VERDICT_PENDING);
     memcpy(checked, story.work.lease, GM_ID_BYTES);
     story_begin(&story, GM_DESK_WORKER, ++next_request);
-    cancel(&story);
+    job_cancel(&story);
     cr_assert_eq(gm_desk_job(desk, story.job).state, GM_JOB_CANCELLED);
-    cr_assert_gt(account(&story, GM_DESK_REQUESTER).free_nano, ALL_NANO / 100 * 99);
+    cr_assert_gt(account_fetch(&story, GM_DESK_REQUESTER).free_nano, ALL_NANO / 100 * 99);
     cr_assert_eq(gm_desk_lease(desk, GM_DESK_OTHER, ++next_request)->type, GM_MESSAGE_LEASE_NONE);
     gm_desk_restart(desk);
     desk->checks_held = false;
@@ -104,11 +104,11 @@ Test(fair_pay, a_cancel_pays_once_for_all_that_is_delivered_in_time)
     const uint64_t pay = 2 * story_flops(&story) * 4;
     for (int again = 0; again < 2; again++) {
         gm_desk_restart(desk);
-        cancel(&story);
-        cr_assert_eq(account(&story, GM_DESK_WORKER).held_nano, pay);
-        cr_assert_eq(account(&story, GM_DESK_OTHER).earned_nano, 0);
-        const uint64_t house = account(&story, OPERATOR).free_nano;
-        cr_assert_eq(account(&story, GM_DESK_REQUESTER).free_nano, ALL_NANO - house - pay);
+        job_cancel(&story);
+        cr_assert_eq(account_fetch(&story, GM_DESK_WORKER).held_nano, pay);
+        cr_assert_eq(account_fetch(&story, GM_DESK_OTHER).earned_nano, 0);
+        const uint64_t house = account_fetch(&story, OPERATOR).free_nano;
+        cr_assert_eq(account_fetch(&story, GM_DESK_REQUESTER).free_nano, ALL_NANO - house - pay);
     }
     cr_assert_eq(story_standing(&story, GM_DESK_WORKER).verified_flops, 0);
     story_fini(&story);
@@ -120,20 +120,20 @@ Test(fair_pay, a_cancel_does_not_save_a_liar_whom_a_replay_contradicts)
     market_open(&story, PRICE, GM_PROFILE_EXACT, NEW_KEYS);
     cr_assert_eq(story_deliver(&story, GM_DESK_WORKER, ++next_request), GM_VERDICT_PENDING);
     trusted_replay_attest(&story);
-    const uint64_t held = account(&story, GM_DESK_WORKER).held_nano;
+    const uint64_t held = account_fetch(&story, GM_DESK_WORKER).held_nano;
     cr_assert_gt(held, 0);
     story_begin(&story, GM_DESK_WORKER, ++next_request);
-    lie(&story, GM_DESK_WORKER);
+    trace_root_forge(&story, GM_DESK_WORKER);
     story_attest(&story, GM_DESK_WORKER);
     (void)gm_desk_upload(&story.desk, GM_DESK_WORKER, &story.work);
     trusted_replay_attest(&story);
-    cancel(&story);
-    cr_assert_eq(account(&story, GM_DESK_WORKER).held_nano, held);
+    job_cancel(&story);
+    cr_assert_eq(account_fetch(&story, GM_DESK_WORKER).held_nano, held);
     gm_desk_restart(&story.desk);
     /* The trusted worker replays twice: on its device, and then on its CPU. */
     trusted_replay_attest(&story);
     trusted_replay_attest(&story);
-    cr_assert_eq(account(&story, GM_DESK_WORKER).held_nano, 0);
+    cr_assert_eq(account_fetch(&story, GM_DESK_WORKER).held_nano, 0);
     story_fini(&story);
 }
 
@@ -151,20 +151,20 @@ Test(fair_pay, a_restored_broker_does_not_pay_for_a_cancel_that_the_ledger_has_s
     bool copied;
     market_open(&story, PRICE, GM_PROFILE_EXACT, NEW_KEYS);
     story_begin(&story, GM_DESK_WORKER, ++next_request);
-    lie(&story, GM_DESK_WORKER);
+    trace_root_forge(&story, GM_DESK_WORKER);
     story_attest(&story, GM_DESK_WORKER);
     (void)gm_desk_upload(&story.desk, GM_DESK_WORKER, &story.work);
     cr_assert_eq(gm_store_mem_open(&backup), GM_OK);
     cr_assert_eq(gm_store_scan(story.desk.store, entry_copy, backup, NULL), GM_OK);
     trusted_replay_attest(&story);
-    cancel(&story);
+    job_cancel(&story);
     cr_assert_eq(gm_broker_ledger_copy(story.desk.store, backup, true, &copied, NULL), GM_OK);
     gm_store_close(story.desk.store);
     story.desk.store = backup;
     story.desk.config.books = (struct gm_broker_books){backup, gm_broker_ledger_query};
     gm_desk_restart(&story.desk);
     cr_assert_eq(gm_desk_job(&story.desk, story.job).state, GM_JOB_CANCELLED);
-    cr_assert_eq(account(&story, GM_DESK_WORKER).earned_nano, 0);
+    cr_assert_eq(account_fetch(&story, GM_DESK_WORKER).earned_nano, 0);
     story_fini(&story);
 }
 
@@ -223,14 +223,15 @@ static void heartbeats_wait(struct story *story, const struct gm_handwork *slow,
 
 /* A slow worker holds the step's last gradient task, and only sends heartbeats until the broker is
    ready to give it to a backup worker. */
-static void stall(struct story *story, struct gm_handwork *slow, bool attests, bool lies)
+static void slow_worker_stall(struct story *story, struct gm_handwork *slow, bool attests,
+                              bool lies)
 {
     market_open(story, PRICE, GM_PROFILE_EXACT, 0);
     for (int i = 0; i < 5; i++)
         cr_assert_eq(story_deliver(story, GM_DESK_OTHER, ++next_request), GM_VERDICT_ACCEPTED);
     story_begin(story, GM_DESK_WORKER, ++next_request);
     if (lies)
-        lie(story, GM_DESK_WORKER);
+        trace_root_forge(story, GM_DESK_WORKER);
     if (attests)
         story_attest(story, GM_DESK_WORKER);
     *slow = story->work;
@@ -242,7 +243,7 @@ static void stall(struct story *story, struct gm_handwork *slow, bool attests, b
     cr_assert_eq(lease_ask(story, GM_DESK_OTHER, false)->type, GM_MESSAGE_LEASE_NONE);
 }
 
-static void verified_make(struct story *story, int who)
+static void worker_mark_verified(struct story *story, int who)
 {
     struct gm_broker_worker *worker =
         gm_broker_worker_find(story->desk.broker, &story->desk.keys[who].public_key);
@@ -251,7 +252,7 @@ static void verified_make(struct story *story, int who)
     gm_broker_mark_set(&worker->mark);
 }
 
-static bool explain_names(struct story *story, int who)
+static bool explanation_has_worker(struct story *story, int who)
 {
     char hex[GM_KEY_HEX_SIZE];
     const struct gm_message ask = {.type = GM_MESSAGE_EXPLAIN_ASK,
@@ -260,7 +261,7 @@ static bool explain_names(struct story *story, int who)
                          gm_key_public_hex(hex, &story->desk.keys[who].public_key));
 }
 
-static void backup_wins(struct story *story)
+static void backup_result_deliver(struct story *story)
 {
     cr_assert_eq(story_deliver(story, GM_DESK_HOUSE, ++next_request), GM_VERDICT_ACCEPTED);
 }
@@ -271,9 +272,10 @@ static void step_finish(struct story *story)
         (void)gm_desk_work(&story->desk, GM_DESK_HOUSE, &story->lab, ++next_request);
 }
 
-static void stall_end(struct story *story, struct gm_handwork *slow, uint64_t pay, uint64_t twice)
+static void pay_check_and_job_finish(struct story *story, struct gm_handwork *slow, uint64_t pay,
+                                     uint64_t twice)
 {
-    cr_assert_eq(account(story, GM_DESK_WORKER).held_nano, pay);
+    cr_assert_eq(account_fetch(story, GM_DESK_WORKER).held_nano, pay);
     cr_assert_eq(story->desk.broker->jobs[0]->budget.redone_nano, twice);
     cr_assert(!story_standing(story, GM_DESK_WORKER).banned);
     while (gm_desk_job(&story->desk, story->job).state == GM_JOB_RUNNING)
@@ -288,8 +290,8 @@ Test(fair_pay, a_backup_overtakes_a_slow_worker_who_is_paid_later_if_right)
     for (int lies = 0; lies < 2; lies++) {
         struct story story;
         struct gm_handwork slow;
-        stall(&story, &slow, false, lies);
-        backup_wins(&story);
+        slow_worker_stall(&story, &slow, false, lies);
+        backup_result_deliver(&story);
         step_finish(&story);
         story.desk.config.leases_kept = 1;
         gm_desk_restart(&story.desk);
@@ -298,7 +300,7 @@ Test(fair_pay, a_backup_overtakes_a_slow_worker_who_is_paid_later_if_right)
         cr_assert_eq(gm_desk_verdict(&story.desk, GM_DESK_WORKER, &slow)->verdict.state,
                      lies ? GM_VERDICT_VOID : GM_VERDICT_ACCEPTED);
         const uint64_t pay = lies ? 0 : 2 * story_flops(&story);
-        stall_end(&story, &slow, pay, pay);
+        pay_check_and_job_finish(&story, &slow, pay, pay);
     }
 }
 
@@ -308,17 +310,17 @@ Test(fair_pay, a_backup_overtakes_a_worker_who_is_silent_after_its_attestation)
         const bool lies = kind & 1, verified = kind & 2;
         struct story story;
         struct gm_handwork slow;
-        stall(&story, &slow, true, lies);
+        slow_worker_stall(&story, &slow, true, lies);
         if (verified)
-            verified_make(&story, GM_DESK_WORKER);
-        cr_assert(explain_names(&story, GM_DESK_WORKER));
-        backup_wins(&story);
-        cr_assert(explain_names(&story, GM_DESK_WORKER));
+            worker_mark_verified(&story, GM_DESK_WORKER);
+        cr_assert(explanation_has_worker(&story, GM_DESK_WORKER));
+        backup_result_deliver(&story);
+        cr_assert(explanation_has_worker(&story, GM_DESK_WORKER));
         step_finish(&story);
         cr_assert_eq(lease_ask(&story, GM_DESK_WORKER, false)->type, GM_MESSAGE_LEASE_NONE);
         gm_desk_restart(&story.desk);
         const uint64_t pay = lies || !verified ? 0 : 2 * story_flops(&story);
-        stall_end(&story, &slow, pay, pay);
+        pay_check_and_job_finish(&story, &slow, pay, pay);
     }
 }
 
@@ -328,18 +330,18 @@ Test(fair_pay, after_one_stall_only_keys_with_verified_work_are_waited_for)
     for (int verified = 0; verified < 2; verified++) {
         struct story story;
         struct gm_handwork slow;
-        stall(&story, &slow, true, false);
-        backup_wins(&story);
+        slow_worker_stall(&story, &slow, true, false);
+        backup_result_deliver(&story);
         step_finish(&story);
         story_begin(&story, NEXT_KEY, ++next_request);
         story_attest(&story, NEXT_KEY);
         if (verified)
-            verified_make(&story, NEXT_KEY);
+            worker_mark_verified(&story, NEXT_KEY);
         for (int i = 0; i < 5; i++)
             (void)story_deliver(&story, GM_DESK_OTHER, ++next_request);
-        cr_assert_not(explain_names(&story, NEXT_KEY));
+        cr_assert_not(explanation_has_worker(&story, NEXT_KEY));
         gm_desk_tick(&story.desk, 2000);
-        cr_assert(explain_names(&story, NEXT_KEY));
+        cr_assert(explanation_has_worker(&story, NEXT_KEY));
         cr_assert_eq(lease_ask(&story, GM_DESK_HOUSE, false)->type,
                      verified ? GM_MESSAGE_LEASE_NONE : GM_MESSAGE_LEASE);
         gm_handwork_fini(&slow);
@@ -351,28 +353,28 @@ Test(fair_pay, a_backup_that_loses_costs_nothing)
 {
     struct story story;
     struct gm_handwork slow;
-    stall(&story, &slow, true, false);
+    slow_worker_stall(&story, &slow, true, false);
     story_begin(&story, GM_DESK_HOUSE, ++next_request);
     cr_assert_eq(lease_ask(&story, GM_DESK_HOUSE, false)->type, GM_MESSAGE_LEASE_NONE);
-    const uint64_t house = account(&story, OPERATOR).free_nano;
+    const uint64_t house = account_fetch(&story, OPERATOR).free_nano;
     cr_assert_eq(gm_desk_upload(&story.desk, GM_DESK_WORKER, &slow)->verdict.state,
                  GM_VERDICT_ACCEPTED);
     story_attest(&story, GM_DESK_HOUSE);
     (void)story_verdict(&story, GM_DESK_HOUSE, GM_VERDICT_VOID);
-    cr_assert_eq(account(&story, OPERATOR).free_nano, house);
-    stall_end(&story, &slow, 2 * story_flops(&story), 0);
+    cr_assert_eq(account_fetch(&story, OPERATOR).free_nano, house);
+    pay_check_and_job_finish(&story, &slow, 2 * story_flops(&story), 0);
 }
 
 Test(fair_pay, there_is_no_backup_beyond_redo)
 {
     struct story story;
     struct gm_handwork slow;
-    stall(&story, &slow, true, false);
+    slow_worker_stall(&story, &slow, true, false);
     struct gm_message limit = {.type = GM_MESSAGE_BUDGET,
                                .budget = {.request = {7}, .price_max = GM_AS_IT_IS}};
     memcpy(limit.budget.job, story.job, GM_ID_BYTES);
     cr_assert_eq(gm_desk_ask(&story.desk, GM_DESK_REQUESTER, &limit)->type, GM_MESSAGE_OK);
     cr_assert_eq(lease_ask(&story, GM_DESK_HOUSE, false)->type, GM_MESSAGE_LEASE_NONE);
     (void)gm_desk_upload(&story.desk, GM_DESK_WORKER, &slow);
-    stall_end(&story, &slow, 2 * story_flops(&story), 0);
+    pay_check_and_job_finish(&story, &slow, 2 * story_flops(&story), 0);
 }

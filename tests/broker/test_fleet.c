@@ -43,7 +43,7 @@ static void scene_close(void)
 
 TestSuite(fleet, .init = scene_open, .fini = scene_close);
 
-static const struct gm_message *ask(int who, struct gm_msg_lease_ask said)
+static const struct gm_message *lease_request_send(int who, struct gm_msg_lease_ask said)
 {
     static uint8_t requests;
     struct gm_message message = {.type = GM_MESSAGE_LEASE_ASK, .lease_ask = said};
@@ -56,11 +56,11 @@ static const struct gm_message *ask(int who, struct gm_msg_lease_ask said)
 
 static bool is_leased(int who, struct gm_msg_lease_ask said)
 {
-    const struct gm_message *reply = ask(who, said);
+    const struct gm_message *reply = lease_request_send(who, said);
     return reply != NULL && reply->type == GM_MESSAGE_LEASE;
 }
 
-static const struct gm_message *hello(uint8_t instance)
+static const struct gm_message *hello_send(uint8_t instance)
 {
     const struct gm_message message = {
         .type = GM_MESSAGE_HELLO, .hello = {.profiles = GM_PROFILES_ALL, .instance = {instance}}};
@@ -70,18 +70,18 @@ static const struct gm_message *hello(uint8_t instance)
 /* Starts a second process with the same key, which repeats its HELLO until the broker answers.
    Returns the slot that it is told to move to, if any. The first process stays active for
    `first_heard_ms`. */
-static uint64_t rival_slot(uint64_t first_heard_ms)
+static uint64_t second_process_slot(uint64_t first_heard_ms)
 {
-    cr_assert_eq(hello(1)->hello_ok.other_slot, 0);
+    cr_assert_eq(hello_send(1)->hello_ok.other_slot, 0);
     cr_assert(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){.instance = {1}}));
     cr_assert_not(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){.instance = {2}}));
     for (uint64_t waited_ms = 0; waited_ms <= 4 * desk.config.heartbeat_ms; waited_ms += 500) {
-        const struct gm_message *reply = hello(2);
+        const struct gm_message *reply = hello_send(2);
         if (reply->type == GM_MESSAGE_HELLO_OK)
             return reply->hello_ok.other_slot;
         gm_desk_tick(&desk, 500);
         if (waited_ms < first_heard_ms)
-            (void)ask(GM_DESK_WORKER, (struct gm_msg_lease_ask){.instance = {1}});
+            (void)lease_request_send(GM_DESK_WORKER, (struct gm_msg_lease_ask){.instance = {1}});
     }
     cr_assert_fail("it never got a slot");
     return 0;
@@ -89,31 +89,31 @@ static uint64_t rival_slot(uint64_t first_heard_ms)
 
 Test(fleet, a_clone_gets_another_slot)
 {
-    cr_assert_eq(rival_slot(UINT64_MAX), GM_SLOTS_MAX);
+    cr_assert_eq(second_process_slot(UINT64_MAX), GM_SLOTS_MAX);
 }
 
 Test(fleet, a_worker_that_was_killed_gets_its_own_slot_back)
 {
-    cr_assert_eq(rival_slot(0), 0);
+    cr_assert_eq(second_process_slot(0), 0);
 }
 
 Test(fleet, late_words_of_a_killed_worker_make_no_clone_of_its_successor)
 {
-    cr_assert_eq(rival_slot(2 * desk.config.heartbeat_ms), 0);
+    cr_assert_eq(second_process_slot(2 * desk.config.heartbeat_ms), 0);
 }
 
 Test(fleet, an_outage_does_not_keep_a_replaced_worker_waiting)
 {
     struct gm_broker_event outage = {.kind = GM_BROKER_TICK, .cut_off = true};
-    cr_assert_eq(hello(1)->hello_ok.other_slot, 0);
+    cr_assert_eq(hello_send(1)->hello_ok.other_slot, 0);
     cr_assert(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){.instance = {1}}));
     gm_desk_event(&desk, &outage);
     uint64_t waited_ms = 0;
-    for (; hello(2)->type != GM_MESSAGE_HELLO_OK; waited_ms += 500)
+    for (; hello_send(2)->type != GM_MESSAGE_HELLO_OK; waited_ms += 500)
         gm_desk_tick(&desk, 500);
     cr_assert_gt(waited_ms, gm_broker_silence_ms(&desk.config), "a clone needs time to return");
     cr_assert_lt(waited_ms, GM_BROKER_RETURN_MS / 2);
-    cr_assert_eq(hello(2)->hello_ok.other_slot, 0);
+    cr_assert_eq(hello_send(2)->hello_ok.other_slot, 0);
 }
 
 Test(fleet, a_disk_must_hold_the_data)
@@ -131,8 +131,8 @@ Test(fleet, a_trouble_is_shown_while_it_is_repeated)
     cr_assert_eq(gm_desk_ask(&desk, STRANGER, &message)->type, GM_MESSAGE_OK);
     const struct gm_broker_peer *peer =
         gm_broker_peer_find(desk.broker, &desk.keys[STRANGER].public_key);
-    cr_assert_str_eq(gm_broker_worker_trouble(peer, desk.now_ms + 10000), "the disk is full");
-    cr_assert_str_empty(gm_broker_worker_trouble(peer, desk.now_ms + 15000));
+    cr_assert_str_eq(gm_broker_worker_recent_error(peer, desk.now_ms + 10000), "the disk is full");
+    cr_assert_str_empty(gm_broker_worker_recent_error(peer, desk.now_ms + 15000));
 }
 
 /* ---- base models ---- */
@@ -142,7 +142,7 @@ static uint64_t deadline_ms(uint64_t base_bytes, bool has_base)
     const struct gm_bytes models = {job->recipe.frozen[0].bytes, has_base ? GM_HASH_SIZE : 0};
     desk.broker->config.lease_ms_unknown = 3600000;
     job->sizes.frozen_bytes = base_bytes;
-    const struct gm_message *reply = ask(
+    const struct gm_message *reply = lease_request_send(
         GM_DESK_HOUSE, (struct gm_msg_lease_ask){.models = models, .disk_bytes = UINT64_MAX / 2});
     cr_assert_eq(reply->type, GM_MESSAGE_LEASE);
     const struct gm_broker_leases own =
@@ -161,7 +161,7 @@ Test(fleet, a_deadline_leaves_time_for_a_base_that_is_lacking_but_no_more_than_a
     cr_assert_eq(deadline_ms(UINT64_C(16) * GIB, false), 3600000);
 }
 
-static void base_give(void)
+static void job_base_size_set(void)
 {
     job->sizes.frozen_bytes = GIB;
     desk.broker->config.quotas.base_bytes_per_day = 2 * (uint64_t)GIB;
@@ -193,7 +193,7 @@ Test(fleet, without_an_allowance_new_keys_work_only_if_they_need_no_base_sent)
 {
     const struct gm_hash data = {{8}}, base = job->recipe.frozen[0];
     cr_assert(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){0}));
-    base_give();
+    job_base_size_set();
     cr_assert_eq(base_send(GM_DESK_WORKER, &base), GM_OK);
     cr_assert_eq(base_send(GM_DESK_REQUESTER, &base), GM_OK);
     cr_assert_eq(base_send(GM_DESK_WORKER, &base), GM_LIMIT);

@@ -22,7 +22,7 @@ struct world {
     uint64_t seed;
 };
 
-static uint32_t draw(struct world *world, size_t count)
+static uint32_t random_below(struct world *world, size_t count)
 {
     world->seed = world->seed * 6364136223846793005U + 1442695040888963407U;
     return (uint32_t)((world->seed >> 33) % count);
@@ -42,35 +42,35 @@ static void job_add(struct world *world, uint32_t round)
 {
     struct gm_broker *broker = world->desk.broker;
     struct gm_broker_job *job;
-    struct gm_broker_id id = {{(uint8_t)draw(world, 256)}};
+    struct gm_broker_id id = {{(uint8_t)random_below(world, 256)}};
     const size_t count = broker->job_count;
     const uint64_t number = count == 0 ? 1 : broker->jobs[count - 1]->number + 1;
     gm_store_u32(id.bytes + 1, round);
     cr_assert_eq(gm_broker_job_add(broker, number, id, &job), GM_OK);
     cr_assert_eq(gm_broker_buyer_get(broker, &job->owner, &job->buyer), GM_OK);
-    job->recipe_root = world->roots[draw(world, BLOBS)];
+    job->recipe_root = world->roots[random_below(world, BLOBS)];
     job->state = GM_JOB_RUNNING;
 }
 
 static void job_change(struct world *world, uint32_t round)
 {
     struct gm_broker *broker = world->desk.broker;
-    struct gm_broker_job *job = broker->jobs[draw(world, broker->job_count)];
-    const uint32_t what = draw(world, 6);
+    struct gm_broker_job *job = broker->jobs[random_below(world, broker->job_count)];
+    const uint32_t what = random_below(world, 6);
     if (what == 0) {
         cr_assert_eq(gm_broker_job_remove(broker, job), GM_OK);
     } else if (what <= 2) {
         cr_assert_eq(gm_broker_job_find(broker, &job->id), job);
-        job->state = draw(world, 4) == 0 ? GM_JOB_RUNNING : GM_JOB_DONE;
+        job->state = random_below(world, 4) == 0 ? GM_JOB_RUNNING : GM_JOB_DONE;
     } else if (what == 3 && job->kept_count > 0) {
         cr_assert_eq(gm_broker_kept_remove(broker, job, 0), GM_OK);
     } else {
-        const struct gm_hash *roots = &world->roots[draw(world, BLOBS - 1)];
+        const struct gm_hash *roots = &world->roots[random_below(world, BLOBS - 1)];
         cr_assert_eq(gm_broker_kept_add(job, round, roots, 2), GM_OK);
     }
 }
 
-static void live_note(void *ctx, const struct gm_hash *root)
+static void live_blob_mark(void *ctx, const struct gm_hash *root)
 {
     struct world *world = ctx;
     for (size_t i = 0; i < BLOBS; i++)
@@ -88,7 +88,7 @@ static void sweep_check(struct world *world, uint32_t round)
     while (world->gone.count > 0)
         gm_blob_store_release(world->store, &world->gone.roots[--world->gone.count]);
     memset(world->live, 0, sizeof world->live);
-    gm_broker_job_roots(broker, live_note, world);
+    gm_broker_job_roots(broker, live_blob_mark, world);
     for (size_t i = 0; i < BLOBS; i++) {
         world->there[i] = world->there[i] && world->live[i];
         if (gm_blob_store_has(world->store, &world->roots[i], NULL) != world->there[i])
@@ -109,17 +109,17 @@ Test(history, a_sweep_keeps_exactly_the_blobs_that_jobs_name)
         blob_upload(&world, i);
     for (uint32_t round = 0; round < ROUNDS; round++) {
         const size_t count = world.desk.broker->job_count;
-        const uint32_t what = draw(&world, 10);
+        const uint32_t what = random_below(&world, 10);
         if (count == 0 || (what < 2 && count < JOBS_MAX))
             job_add(&world, round);
         else if (what < 6)
             job_change(&world, round);
         else if (what < 9)
-            blob_upload(&world, draw(&world, BLOBS));
+            blob_upload(&world, random_below(&world, BLOBS));
         else
             /* Invalidate the archive, as reloading the state does. */
             world.archive.current = false;
-        if (draw(&world, 3) != 0)
+        if (random_below(&world, 3) != 0)
             sweep_check(&world, round);
     }
     gm_mem_free(world.holds.roots);

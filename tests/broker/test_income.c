@@ -20,7 +20,7 @@ struct earned {
     uint64_t sums[GM_INCOME_SERIES];
 };
 
-static struct earned earned_ask(struct gm_desk *desk)
+static struct earned earnings_fetch(struct gm_desk *desk)
 {
     const struct gm_message ask = {.type = GM_MESSAGE_EARNINGS_ASK};
     const struct gm_message *reply = gm_desk_ask(desk, GM_DESK_WORKER, &ask);
@@ -40,16 +40,16 @@ Test(income, ages_by_hour_and_day_and_agrees_with_the_account)
     payday_open(&payday, &terms, 8);
     struct gm_desk *desk = &payday.story.desk;
     payday_work(&payday, GM_DESK_WORKER, 2);
-    const uint64_t first = earned_ask(desk).said.earned_nano;
+    const uint64_t first = earnings_fetch(desk).said.earned_nano;
     gm_desk_tick(desk, (uint64_t)2 * HOUR_MS);
     payday_work(&payday, GM_DESK_WORKER, 1);
     gm_desk_restart(desk);
-    struct earned now = earned_ask(desk);
+    struct earned now = earnings_fetch(desk);
     const uint64_t all = now.said.earned_nano;
     cr_assert(first > 0 && all > first && now.said.held_nano == all && now.said.fee_nano == 0);
     cr_assert(now.sums[0] == all - first && now.sums[1] == all && now.sums[2] == all);
     payday_wait(&payday, 9);
-    now = earned_ask(desk);
+    now = earnings_fetch(desk);
     cr_assert(now.sums[0] == 0 && now.sums[1] == 0 && now.sums[2] == all &&
               now.said.held_nano == 0);
     cr_assert(now.said.fee_nano == all / 10);
@@ -61,7 +61,8 @@ Test(income, ages_by_hour_and_day_and_agrees_with_the_account)
     payday_close(&payday);
 }
 
-static enum gm_status ledger_keep(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status ledger_entry_copy(void *ctx, const struct gm_entry *entry,
+                                        struct gm_error *err)
 {
     return gm_broker_kind_is_ledger(entry->key.kind) ? gm_store_apply(ctx, entry, 1, err) : GM_OK;
 }
@@ -73,13 +74,13 @@ Test(income, survives_with_nothing_but_the_ledger)
     payday_open(&payday, &terms, 8);
     struct gm_desk *desk = &payday.story.desk;
     payday_work(&payday, GM_DESK_WORKER, 3);
-    const struct earned before = earned_ask(desk);
+    const struct earned before = earnings_fetch(desk);
     struct gm_store *whole = desk->store;
     cr_assert_eq(gm_store_mem_open(&desk->store), GM_OK);
-    cr_assert_eq(gm_store_range(whole, &all, &end, ledger_keep, desk->store, NULL), GM_OK);
+    cr_assert_eq(gm_store_range(whole, &all, &end, ledger_entry_copy, desk->store, NULL), GM_OK);
     desk->config.books = (struct gm_broker_books){desk->store, gm_broker_ledger_query};
     gm_desk_restart(desk);
-    const struct earned after = earned_ask(desk);
+    const struct earned after = earnings_fetch(desk);
     cr_assert(before.sums[0] > 0 && memcmp(before.sums, after.sums, sizeof after.sums) == 0);
     gm_store_close(whole);
     payday_close(&payday);
@@ -104,7 +105,7 @@ Test(caps, count_before_any_upload_and_a_declined_lease_is_not_dropped)
     const struct gm_key_public *key = &desk->keys[GM_DESK_WORKER].public_key;
     payday_work(&payday, GM_DESK_WORKER, 1);
     struct gm_broker_slot *slot = &gm_broker_peer_find(desk->broker, key)->slots[0];
-    gm_broker_upload_cap_note(slot, 2500000, slot->heard_mono_ms);
+    gm_broker_upload_cap_set(slot, 2500000, slot->heard_mono_ms);
     cr_assert_eq((uint64_t)gm_broker_upload_ms(desk->broker, key, 0, 500000000), 200000);
 
     struct gm_lease_token lease;

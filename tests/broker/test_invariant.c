@@ -65,43 +65,43 @@ static enum gm_status full_check_tick(struct scene *scene)
 
 /* ---- corruptions, each of which breaks one thing ---- */
 
-static void job_over(struct scene *scene)
+static void job_mark_done(struct scene *scene)
 {
     scene->job->state = GM_JOB_DONE;
 }
 
-static void job_ahead(struct scene *scene)
+static void job_step_corrupt(struct scene *scene)
 {
     scene->job->step = 1;
 }
 
-static void task_ahead(struct scene *scene)
+static void task_step_corrupt(struct scene *scene)
 {
     scene->leased->id.step = 1;
 }
 
-static void lease_lost(struct scene *scene)
+static void lease_mark_over(struct scene *scene)
 {
     lease_of(scene, scene->leased)->state = GM_BROKER_LEASE_OVER;
 }
 
-static void task_forgets(struct scene *scene)
+static void leased_task_mark_ready(struct scene *scene)
 {
     scene->leased->state = GM_BROKER_READY;
 }
 
-static void task_gone(struct scene *scene)
+static void lease_task_index_corrupt(struct scene *scene)
 {
     lease_of(scene, scene->leased)->task.index = 9;
     scene->leased->state = GM_BROKER_READY;
 }
 
-static void replay_lost(struct scene *scene)
+static void task_mark_replaying(struct scene *scene)
 {
     scene->accepted->replaying = true;
 }
 
-static void own_replica(struct scene *scene)
+static void replica_assign_to_author(struct scene *scene)
 {
     struct gm_broker_lease *lease = lease_of(scene, scene->leased);
     scene->leased->state = GM_BROKER_READY;
@@ -111,22 +111,22 @@ static void own_replica(struct scene *scene)
     scene->accepted->replica_lease = lease->id;
 }
 
-static void audit_dropped(struct scene *scene)
+static void pending_audit_drop(struct scene *scene)
 {
     lease_of(scene, scene->uploaded)->audit = GM_BROKER_AUDIT_NONE;
 }
 
-static void audit_failed(struct scene *scene)
+static void audit_mark_failed(struct scene *scene)
 {
     lease_of(scene, scene->accepted)->audit = GM_BROKER_AUDIT_FAILED;
 }
 
-static void answer_lost(struct scene *scene)
+static void audit_answer_clear(struct scene *scene)
 {
     lease_of(scene, scene->uploaded)->answer.size_bytes = 0;
 }
 
-static void inputs_lost(struct scene *scene)
+static void lease_mark_redo(struct scene *scene)
 {
     struct gm_broker_lease *lease = lease_of(scene, scene->leased);
     lease->key = scene->story.desk.keys[GM_DESK_HOUSE].public_key;
@@ -147,15 +147,15 @@ static void challenge_pending_orphaned(struct scene *scene)
     lease->job.bytes[0] ^= 1;
 }
 
-static void key_banned(struct scene *scene)
+static void worker_mark_banned(struct scene *scene)
 {
     scene->worker->banned = true;
     gm_broker_escrow_void(&scene->worker->escrow);
 }
 
-static void key_paid(struct scene *scene)
+static void banned_worker_escrow_add(struct scene *scene)
 {
-    key_banned(scene);
+    worker_mark_banned(scene);
     gm_broker_escrow_hold(&scene->worker->escrow, 1, 0);
     scene->accepted->replay = scene->uploaded->replay = GM_BROKER_CONFIRMED;
 }
@@ -164,22 +164,22 @@ static const struct breach {
     void (*make)(struct scene *scene);
     const char *says;
 } breaches[] = {
-    {job_over, "a job that is over has tasks (job "},
-    {job_ahead, "the running state is not kept (job "},
-    {task_ahead, "a task of the future (job "},
-    {lease_lost, "a task waits for a lease that is over (task "},
-    {task_forgets, "an open lease that its task does not know (lease "},
-    {task_gone, "an open lease without its task (lease "},
-    {replay_lost, "a task waits for a replay that is over (task "},
-    {own_replica, "a key checks its own work (lease "},
-    {audit_dropped, "a result waits for nothing (task "},
-    {audit_failed, "a result was taken whose audit was not right (task "},
-    {answer_lost, "a check without an answer (lease "},
-    {inputs_lost, "a comparison without inputs (lease "},
+    {job_mark_done, "a job that is over has tasks (job "},
+    {job_step_corrupt, "the running state is not kept (job "},
+    {task_step_corrupt, "a task of the future (job "},
+    {lease_mark_over, "a task waits for a lease that is over (task "},
+    {leased_task_mark_ready, "an open lease that its task does not know (lease "},
+    {lease_task_index_corrupt, "an open lease without its task (lease "},
+    {task_mark_replaying, "a task waits for a replay that is over (task "},
+    {replica_assign_to_author, "a key checks its own work (lease "},
+    {pending_audit_drop, "a result waits for nothing (task "},
+    {audit_mark_failed, "a result was taken whose audit was not right (task "},
+    {audit_answer_clear, "a check without an answer (lease "},
+    {lease_mark_redo, "a comparison without inputs (lease "},
     {challenge_pending_early, "an answer is owed that may still come (lease "},
     {challenge_pending_orphaned, "a comparison about a job that is forgotten (lease "},
-    {key_banned, "an unseen result of a banned key (task "},
-    {key_paid, "a banned key has pay to come (worker "},
+    {worker_mark_banned, "an unseen result of a banned key (task "},
+    {banned_worker_escrow_add, "a banned key has pay to come (worker "},
 };
 
 Test(invariant, a_step_names_the_rule_that_it_finds_broken)
@@ -202,7 +202,7 @@ Test(invariant, what_a_step_left_alone_is_not_its_affair)
 {
     struct scene scene;
     scene_init(&scene);
-    replay_lost(&scene);
+    task_mark_replaying(&scene);
     gm_desk_tick(&scene.story.desk, 1);
     story_fini(&scene.story);
 }

@@ -19,7 +19,7 @@ enum { OPERATOR = 1 };
 
 static const struct gm_log quiet = {.level = GM_LOG_NONE};
 
-static void credit(struct gm_desk *desk, uint8_t request)
+static void credit_send(struct gm_desk *desk, uint8_t request)
 {
     struct gm_message message = {.type = GM_MESSAGE_CREDIT,
                                  .credit = {.request = {request}, .nano = 100U + request}};
@@ -47,14 +47,14 @@ struct count {
     struct gm_tlog_books books;
 };
 
-static enum gm_status leaf_take(void *ctx, uint64_t index, struct gm_bytes bytes,
-                                struct gm_error *err)
+static enum gm_status leaf_add_to_books(void *ctx, uint64_t index, struct gm_bytes bytes,
+                                        struct gm_error *err)
 {
     static struct gm_leaf leaf;
     struct count *count = ctx;
     count->leaves = index + 1;
     GM_TRY(gm_leaf_read(&leaf, bytes, err));
-    return gm_tlog_books_add(&count->books, &leaf, err);
+    return gm_tlog_books_leaf_apply(&count->books, &leaf, err);
 }
 
 /* Verifies the public log in `folder` from its own files alone, and returns the counts from its
@@ -72,7 +72,8 @@ static struct count log_read(const char *folder)
     cr_assert_eq(gm_tlog_vkey_read(public, &vkey, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_tlog_checkpoint_read(public, &vkey, &note, &checkpoint, &err), GM_OK, "%s",
                  err.text);
-    cr_assert_eq(gm_tlog_scan(public, &checkpoint, leaf_take, &count, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_tlog_scan(public, &checkpoint, leaf_add_to_books, &count, &err), GM_OK, "%s",
+                 err.text);
     cr_assert_eq(count.leaves, checkpoint.size);
     gm_buf_fini(&note);
     return count;
@@ -95,12 +96,12 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
     gm_desk_init(&desk);
     desk.config.price = 1;
     gm_desk_restart(&desk);
-    credit(&desk, 1);
+    credit_send(&desk, 1);
     mirror_open(&second, folder.path, &desk, &restored);
     cr_assert_not(restored);
     struct gm_store *backup = copy_of(desk.store);
     for (uint8_t i = 2; i < 200; i++) {
-        credit(&desk, i);
+        credit_send(&desk, i);
         gm_broker_ledger_mirror_put(&second, desk.out.entries, desk.out.entry_count);
         if (i % 60 == 0)
             /* A day passes, so the log also gets end-of-day entries. */
@@ -126,9 +127,9 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
         sum += 100 + i;
     cr_assert_eq(gm_broker_issued_nano(desk.broker), sum);
     /* The restored broker must recognize this repeated request, which the backup lacks. */
-    credit(&desk, 150);
+    credit_send(&desk, 150);
     cr_assert_eq(gm_broker_issued_nano(desk.broker), sum);
-    credit(&desk, 201);
+    credit_send(&desk, 201);
     gm_broker_ledger_mirror_put(&second, desk.out.entries, desk.out.entry_count);
     gm_broker_ledger_mirror_close(&second);
     count = log_read(folder.path);
@@ -149,7 +150,7 @@ Test(second, a_sync_returns_when_the_replica_has_everything)
     mirror_open(&second, folder.path, &desk, &restored);
     for (uint8_t i = 1; i < 4; i++) {
         uint64_t stored, copied;
-        credit(&desk, i);
+        credit_send(&desk, i);
         gm_broker_ledger_mirror_put(&second, desk.out.entries, desk.out.entry_count);
         gm_broker_ledger_mirror_sync(&second);
         cr_assert_eq(gm_broker_ledger_next(desk.store, &stored, NULL), GM_OK);
@@ -170,9 +171,9 @@ Test(second, a_dry_run_fails_where_a_start_would)
     char ledger[256];
     bool restored;
     gm_desk_init(&desk);
-    credit(&desk, 1);
+    credit_send(&desk, 1);
     struct gm_store *backup = copy_of(desk.store);
-    credit(&desk, 2);
+    credit_send(&desk, 2);
     mirror_open(&second, folder.path, &desk, &restored);
     gm_broker_ledger_mirror_close(&second);
     cr_assert_eq(gm_broker_dry_run(backup, folder.path, &desk.config, &err), GM_OK, "%s", err.text);
@@ -198,7 +199,7 @@ Test(second, the_log_of_another_broker_is_refused)
     struct gm_error err = {.text = ""};
     bool restored;
     gm_desk_init(&desk);
-    credit(&desk, 1);
+    credit_send(&desk, 1);
     mirror_open(&second, folder.path, &desk, &restored);
     gm_broker_ledger_mirror_close(&second);
 
@@ -206,7 +207,7 @@ Test(second, the_log_of_another_broker_is_refused)
     (void)snprintf(ledger, sizeof ledger, "%s/ledger.db", folder.path);
     cr_assert_eq(remove(ledger), 0);
     gm_desk_init(&other);
-    credit(&other, 2);
+    credit_send(&other, 2);
     cr_assert_eq(
         gm_broker_ledger_mirror_open(&second, folder.path, other.store, &quiet, &restored, &err),
         GM_UNTRUSTED);
@@ -229,10 +230,10 @@ Test(second, two_histories_are_never_mixed)
         uint64_t signed_count, stored_count, next;
         bool restored;
         gm_desk_init(&desk);
-        credit(&desk, 1);
+        credit_send(&desk, 1);
         struct gm_store *lost = desk.store, *backup = copy_of(desk.store);
-        credit(&desk, 2);
-        credit(&desk, 3);
+        credit_send(&desk, 2);
+        credit_send(&desk, 3);
         mirror_open(&second, folder.path, &desk, &restored);
         gm_broker_ledger_mirror_close(&second);
         cr_assert_eq(gm_broker_ledger_next(lost, &signed_count, NULL), GM_OK);
@@ -240,7 +241,7 @@ Test(second, two_histories_are_never_mixed)
         desk.store = backup;
         gm_desk_restart(&desk);
         for (uint8_t i = 0; i < count; i++)
-            credit(&desk, 10 + i);
+            credit_send(&desk, 10 + i);
         cr_assert_eq(gm_broker_ledger_next(backup, &stored_count, NULL), GM_OK);
         cr_assert_eq(gm_broker_dry_run(backup, folder.path, &desk.config, &err), GM_UNTRUSTED);
         cr_assert_eq(

@@ -10,7 +10,7 @@
 
 static char text[1 << 16];
 
-static const char *text_take(struct gm_buf *buf)
+static const char *buf_to_text_and_free(struct gm_buf *buf)
 {
     (void)snprintf(text, sizeof text, "%.*s", (int)buf->size_bytes,
                    buf->size_bytes > 0 ? (char *)buf->data : "");
@@ -30,7 +30,7 @@ static void loss_set(size_t step, bool validation, float loss)
     gm_store_u32(points + step * GM_POINT_BYTES + (validation ? 4 : 0), bits);
 }
 
-static const char *curve(bool validation, struct gm_curve_choice choice)
+static const char *sample_curve_text(bool validation, struct gm_curve_choice choice)
 {
     struct gm_buf out;
     memset(points, 0xff, sizeof points);
@@ -44,13 +44,13 @@ static const char *curve(bool validation, struct gm_curve_choice choice)
     loss_set(502, true, 5);
     gm_buf_init(&out, SIZE_MAX);
     gm_curve_write(&out, NULL, (struct gm_bytes){points, sizeof points}, validation, &choice);
-    return text_take(&out);
+    return buf_to_text_and_free(&out);
 }
 
-Test(curve, a_long_curve_keeps_its_spikes_and_its_ends)
+Test(sample_curve_text, a_long_curve_keeps_its_spikes_and_its_ends)
 {
     size_t pairs = 0;
-    curve(false, (struct gm_curve_choice){{0, UINT64_MAX}, 600, false});
+    sample_curve_text(false, (struct gm_curve_choice){{0, UINT64_MAX}, 600, false});
     cr_assert(strncmp(text, "[[0,2],", 7) == 0);
     cr_assert(strstr(text, "[54321,9],[54322,1]") != NULL);
     cr_assert(strstr(text, "[70001,null]") != NULL);
@@ -58,19 +58,20 @@ Test(curve, a_long_curve_keeps_its_spikes_and_its_ends)
     for (const char *at = text + 1; *at != '\0'; at++)
         pairs += *at == '[';
     cr_assert(pairs >= 300 && pairs <= 1202);
-    curve(false, (struct gm_curve_choice){{0, UINT64_MAX}, 59, true});
+    sample_curve_text(false, (struct gm_curve_choice){{0, UINT64_MAX}, 59, true});
     cr_assert(strncmp(text, "[[99999,2],", 11) == 0);
     cr_assert(strstr(text, "[54322,1],[54321,9]") != NULL);
 }
 
-Test(curve, a_short_or_sparse_curve_is_whole)
+Test(sample_curve_text, a_short_or_sparse_curve_is_whole)
 {
-    cr_assert(strcmp(curve(true, (struct gm_curve_choice){{0, STEPS}, 2, false}),
+    cr_assert(strcmp(sample_curve_text(true, (struct gm_curve_choice){{0, STEPS}, 2, false}),
                      "[[500,3],[501,4],[502,5]]") == 0);
-    cr_assert(strcmp(curve(false, (struct gm_curve_choice){{54320, 54322}, 9, false}),
+    cr_assert(strcmp(sample_curve_text(false, (struct gm_curve_choice){{54320, 54322}, 9, false}),
                      "[[54320,2],[54321,9]]") == 0);
-    cr_assert(strcmp(curve(false, (struct gm_curve_choice){{STEPS + 1, UINT64_MAX}, 9, true}),
-                     "[]") == 0);
+    cr_assert(
+        strcmp(sample_curve_text(false, (struct gm_curve_choice){{STEPS + 1, UINT64_MAX}, 9, true}),
+               "[]") == 0);
 }
 
 /* ---- tables ---- */
@@ -87,7 +88,7 @@ static bool row_get(const void *ctx, size_t at, struct gm_row *row)
 }
 
 /* Runs the query, and returns the names of the rows found, each followed by a space. */
-static const char *names(struct gm_listing_query query)
+static const char *matching_row_names(struct gm_listing_query query)
 {
     static char found[64];
     struct gm_buf out;
@@ -96,7 +97,7 @@ static const char *names(struct gm_listing_query query)
     const enum gm_status status =
         gm_listing_write(&(struct gm_listing){4, row_get, NULL, NULL}, &query, &out);
     found[0] = '\0';
-    for (const char *at = text_take(&out); (at = strstr(at, "\"name\":\"")) != NULL;) {
+    for (const char *at = buf_to_text_and_free(&out); (at = strstr(at, "\"name\":\"")) != NULL;) {
         at += strlen("\"name\":\"");
         length += (size_t)snprintf(found + length, sizeof found - length, "%.*s ",
                                    (int)strcspn(at, "\""), at);
@@ -105,7 +106,8 @@ static const char *names(struct gm_listing_query query)
 }
 
 #define NAMES_ARE(wanted, ...)                                                                     \
-    cr_assert(strcmp(names((struct gm_listing_query){__VA_ARGS__, false}), wanted) == 0)
+    cr_assert(strcmp(matching_row_names((struct gm_listing_query){__VA_ARGS__, false}), wanted) == \
+              0)
 
 Test(listing, rows_sort_as_people_expect)
 {

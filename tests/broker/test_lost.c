@@ -81,13 +81,13 @@ static void restart(struct story *story)
     gm_desk_tick(&story->desk, 1);
 }
 
-static uint64_t left_nano(struct story *story)
+static uint64_t budget_left_nano(struct story *story)
 {
     return gm_desk_job(&story->desk, story->job).left_nano;
 }
 
 /* A paid job at step 2, with one result accepted, one whose audit waits, and a challenge open. */
-static void busy_init(struct story *story)
+static void busy_job_init(struct story *story)
 {
     memset(story, 0, sizeof *story);
     gm_lab_init(&story->lab, &story_usual);
@@ -146,9 +146,9 @@ static enum gm_status stored_lookup(void *ctx, const struct gm_hash *name, struc
                                                : gm_error_set(err, GM_NOT_FOUND, "no such blob");
 }
 
-static struct gm_hash paused_init(struct story *story, enum kind kind)
+static struct gm_hash paused_job_init(struct story *story, enum kind kind)
 {
-    busy_init(story);
+    busy_job_init(story);
     desk_lookup = story->desk.config.blobs.lookup;
     story->desk.config.blobs.lookup.bytes = stored_lookup;
     const struct gm_hash root = blob_of_kind_lose(story, kind);
@@ -163,7 +163,7 @@ Test(lost, any_missing_blob_pauses_a_job_at_nobodys_cost_until_it_is_back)
     for (enum kind kind = RECIPE; kind < KIND_COUNT; kind++) {
         struct story story;
         char hex[GM_HASH_HEX_SIZE];
-        const struct gm_hash root = paused_init(&story, kind);
+        const struct gm_hash root = paused_job_init(&story, kind);
         const uint64_t postings = story.desk.broker->ledger.book.next;
         const size_t checks = story.desk.check_count;
         cr_assert(status_contains(&story, gm_hash_hex(hex, &root)));
@@ -205,17 +205,17 @@ Test(lost, the_same_submit_continues_the_job_and_the_operator_pays_for_what_is_r
     static const uint32_t steps[KIND_COUNT] = {2, 2, 2, 2, 1, 2};
     for (enum kind kind = RECIPE; kind < KIND_COUNT; kind++) {
         struct story story;
-        (void)paused_init(&story, kind);
+        (void)paused_job_init(&story, kind);
         const struct gm_broker_kept *kept = gm_broker_kept_find(job_of(&story), steps[kind]);
         const uint64_t then_nano =
-            kind <= DATASET ? left_nano(&story) : BUDGET_NANO - kept->spent_nano;
-        cr_assert(kind <= DATASET || left_nano(&story) < then_nano);
+            kind <= DATASET ? budget_left_nano(&story) : BUDGET_NANO - kept->spent_nano;
+        cr_assert(kind <= DATASET || budget_left_nano(&story) < then_nano);
         submit_again(&story);
         cr_assert_eq(gm_desk_job(&story.desk, story.job).step, steps[kind]);
         submit_again(&story); /* Submit again, as if the reply was lost. */
         restart(&story);
         cr_assert(!status_contains(&story, "missing"));
-        cr_assert_eq(left_nano(&story) + job_of(&story)->restore.owed_nano, then_nano);
+        cr_assert_eq(budget_left_nano(&story) + job_of(&story)->restore.owed_nano, then_nano);
         if (kind <= DATASET)
             audit_end(&story);
         reference_result_expect(&story);
@@ -227,7 +227,7 @@ Test(lost, only_the_running_step_is_redone_unasked)
 {
     for (enum kind kind = RECIPE; kind < KIND_COUNT; kind++) {
         struct story story;
-        (void)paused_init(&story, kind);
+        (void)paused_job_init(&story, kind);
         const bool redone = kind == RESULT || kind == FIRST_STATE;
         gm_desk_tick(&story.desk, 601000);
         cr_assert_eq(status_contains(&story, "paused"), !redone);
@@ -237,7 +237,7 @@ Test(lost, only_the_running_step_is_redone_unasked)
     }
 }
 
-static uint64_t owner_nano(struct story *story)
+static uint64_t owner_balance_nano(struct story *story)
 {
     const struct gm_broker *broker = story->desk.broker;
     return gm_broker_balance(broker, gm_broker_account_free(broker, &job_of(story)->owner));
@@ -248,8 +248,8 @@ Test(lost, a_paused_job_is_refunded_when_it_is_cancelled_or_has_waited_a_month)
     for (int i = 0; i < 2 * KIND_COUNT; i++) {
         struct story story;
         struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
-        (void)paused_init(&story, i / 2);
-        const uint64_t left = left_nano(&story);
+        (void)paused_job_init(&story, i / 2);
+        const uint64_t left = budget_left_nano(&story);
         memcpy(cancel.cancel.job, story.job, GM_ID_BYTES);
         if (i % 2 == 0)
             cr_assert_eq(gm_desk_ask(&story.desk, GM_DESK_REQUESTER, &cancel)->type, GM_MESSAGE_OK);
@@ -258,7 +258,7 @@ Test(lost, a_paused_job_is_refunded_when_it_is_cancelled_or_has_waited_a_month)
         restart(&story);
         cr_assert_eq(gm_desk_job(&story.desk, story.job).state,
                      i % 2 == 0 ? GM_JOB_CANCELLED : GM_JOB_FAILED);
-        cr_assert_eq(owner_nano(&story), left);
+        cr_assert_eq(owner_balance_nano(&story), left);
         story_fini(&story);
     }
 }
@@ -266,7 +266,7 @@ Test(lost, a_paused_job_is_refunded_when_it_is_cancelled_or_has_waited_a_month)
 Test(lost, a_ban_reaches_a_job_whose_recipe_was_missing_at_the_time)
 {
     struct story story;
-    const struct gm_hash root = paused_init(&story, RECIPE);
+    const struct gm_hash root = paused_job_init(&story, RECIPE);
     const struct gm_broker_event event = {.now = {story.desk.now_ms, story.desk.unix_ms, 0}};
     const struct gm_task_id first = {GM_TASK_GRADIENT, 2, 0, 0};
     gm_broker_out_reset(&story.desk.out);

@@ -27,9 +27,10 @@ static void machines_close(void)
     story_fini(&market.story);
 }
 
-TestSuite(machines, .init = machines_open, .fini = machines_close);
+TestSuite(worker_machines_get, .init = machines_open, .fini = machines_close);
 
-static void report(uint64_t machine, uint32_t slot, enum gm_activity activity, const char *why)
+static void presence_send(uint64_t machine, uint32_t slot, enum gm_activity activity,
+                          const char *why)
 {
     struct gm_message message = {.type = GM_MESSAGE_PRESENCE,
                                  .presence = {.machine = machine,
@@ -54,14 +55,14 @@ static struct gm_msg_worker_info worker_listing_get(void)
     return market_ask(&market, OPERATOR, &ask)->worker_info;
 }
 
-static struct gm_broker_machines machines(void)
+static struct gm_broker_machines worker_machines_get(void)
 {
     return gm_broker_machines_of(desk->broker, &desk->keys[FIRST].public_key, desk->now_ms);
 }
 
 /* Checks that the operator's list, the status page, the metrics, the offers and the job's status
    all show this activity. */
-static void expect(enum gm_activity activity, const char *why, bool online)
+static void activity_shown_expect(enum gm_activity activity, const char *why, bool online)
 {
     const char *name = gm_activity_name(activity);
     const bool gone = activity == GM_ACTIVITY_GONE;
@@ -87,7 +88,7 @@ static void expect(enum gm_activity activity, const char *why, bool online)
     cr_assert_eq(gm_desk_job(desk, market.story.job).workers, online);
 }
 
-Test(machines, an_older_worker_stays_idle_between_two_long_requests)
+Test(worker_machines_get, an_older_worker_stays_idle_between_two_long_requests)
 {
     const struct gm_message ask = {
         .type = GM_MESSAGE_LEASE_ASK,
@@ -95,49 +96,50 @@ Test(machines, an_older_worker_stays_idle_between_two_long_requests)
     cr_assert_null(gm_desk_ask(desk, FIRST, &ask));
     for (int second = 0; second < 32; second++) {
         gm_desk_tick(desk, 1000);
-        expect(GM_ACTIVITY_IDLE, "", true);
+        activity_shown_expect(GM_ACTIVITY_IDLE, "", true);
     }
     cr_assert_eq(desk->broker->parked_count, 0);
     market_wait(&market, 20, NULL);
-    expect(GM_ACTIVITY_GONE, "it went silent", false);
+    activity_shown_expect(GM_ACTIVITY_GONE, "it went silent", false);
 }
 
-Test(machines, a_machine_without_work_is_here_for_as_long_as_it_reports)
+Test(worker_machines_get, a_machine_without_work_is_here_for_as_long_as_it_reports)
 {
     for (int i = 0; i < 200; i++) {
         if (i == 180)
             gm_desk_restart(desk);
-        report(1, 0, GM_ACTIVITY_OFF_HOURS, "until\x1b morning");
+        presence_send(1, 0, GM_ACTIVITY_OFF_HOURS, "until\x1b morning");
         market_wait(&market, 5, NULL);
-        expect(GM_ACTIVITY_OFF_HOURS, "until? morning", false);
+        activity_shown_expect(GM_ACTIVITY_OFF_HOURS, "until? morning", false);
     }
     const uint64_t last_ms = desk->unix_ms - 5000;
     cr_assert_eq(gm_broker_peer_find(desk->broker, &desk->keys[FIRST].public_key)->heard_mono_ms,
                  0);
     market_wait(&market, 30, NULL);
-    expect(GM_ACTIVITY_GONE, "it went silent", false);
+    activity_shown_expect(GM_ACTIVITY_GONE, "it went silent", false);
     gm_desk_restart(desk);
     cr_assert(worker_listing_get().seen_unix_ms == last_ms &&
               has_words(worker_listing_get().label, "desk"));
 }
 
-Test(machines, a_job_says_that_its_device_is_paused_and_keeps_the_reason_from_the_buyer)
+Test(worker_machines_get, a_job_says_that_its_device_is_paused_and_keeps_the_reason_from_the_buyer)
 {
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 1);
-    report(1, 0, GM_ACTIVITY_IDLE, "");
-    expect(GM_ACTIVITY_COMPUTING, "", true);
-    report(1, 0, GM_ACTIVITY_RESTING, "cooling down");
-    expect(GM_ACTIVITY_RESTING, "cooling down", true);
-    report(1, 0, GM_ACTIVITY_PAUSED, "somebody is here");
-    expect(GM_ACTIVITY_PAUSED, "somebody is here", false);
+    presence_send(1, 0, GM_ACTIVITY_IDLE, "");
+    activity_shown_expect(GM_ACTIVITY_COMPUTING, "", true);
+    presence_send(1, 0, GM_ACTIVITY_RESTING, "cooling down");
+    activity_shown_expect(GM_ACTIVITY_RESTING, "cooling down", true);
+    presence_send(1, 0, GM_ACTIVITY_PAUSED, "somebody is here");
+    activity_shown_expect(GM_ACTIVITY_PAUSED, "somebody is here", false);
     const struct gm_bytes text = gm_desk_job(desk, market.story.job).text;
     cr_assert(has_words(text, "holds its work is paused") && !has_words(text, "computing"));
     cr_assert(market_explains(&market, "standing still") && !market_explains(&market, "somebody"));
     cr_assert(market_explains_key(&market, FIRST, "slot 0 is paused: somebody is here"));
 }
 
-Test(machines, a_machine_that_leaves_before_its_first_report_is_listed_once_with_its_reason)
+Test(worker_machines_get,
+     a_machine_that_leaves_before_its_first_report_is_listed_once_with_its_reason)
 {
     const struct gm_message farewell = {
         .type = GM_MESSAGE_TROUBLE,
@@ -145,14 +147,16 @@ Test(machines, a_machine_that_leaves_before_its_first_report_is_listed_once_with
     gm_desk_restart(desk);
     cr_assert(run_begin(&market, FIRST, &run));
     market_ask(&market, FIRST, &farewell);
-    cr_assert(machines().count == 1 && machines().whole.activity == GM_ACTIVITY_GONE);
-    cr_assert_str_eq(machines().at[0].why, "it was stopped");
+    cr_assert(worker_machines_get().count == 1 &&
+              worker_machines_get().whole.activity == GM_ACTIVITY_GONE);
+    cr_assert_str_eq(worker_machines_get().at[0].why, "it was stopped");
 }
 
-Test(machines, a_restarted_broker_knows_when_it_heard_a_paused_machine_and_awaits_its_report)
+Test(worker_machines_get,
+     a_restarted_broker_knows_when_it_heard_a_paused_machine_and_awaits_its_report)
 {
     for (int i = 0; i < 300; i++) {
-        report(1, 0, GM_ACTIVITY_PAUSED, "on battery");
+        presence_send(1, 0, GM_ACTIVITY_PAUSED, "on battery");
         market_wait(&market, 5, NULL);
     }
     gm_desk_restart(desk);
@@ -162,7 +166,8 @@ Test(machines, a_restarted_broker_knows_when_it_heard_a_paused_machine_and_await
     cr_assert(has_words(worker_listing_get().farewell, "went silent"));
 }
 
-Test(machines, after_a_restart_a_machine_with_the_same_key_does_not_end_the_running_segment)
+Test(worker_machines_get,
+     after_a_restart_a_machine_with_the_same_key_does_not_end_the_running_segment)
 {
     static struct run other;
     cr_assert(run_begin(&market, FIRST, &run));
@@ -175,7 +180,7 @@ Test(machines, after_a_restart_a_machine_with_the_same_key_does_not_end_the_runn
     cr_assert_eq(gm_desk_job(desk, market.story.job).step, 0, "a silent one still ends");
 }
 
-Test(machines, a_worker_that_restarts_with_its_broker_soon_gives_up_its_lost_segment)
+Test(worker_machines_get, a_worker_that_restarts_with_its_broker_soon_gives_up_its_lost_segment)
 {
     static struct run other;
     cr_assert(run_begin(&market, FIRST, &run));
@@ -190,28 +195,30 @@ Test(machines, a_worker_that_restarts_with_its_broker_soon_gives_up_its_lost_seg
     cr_assert_eq(gm_desk_job(desk, market.story.job).step, 0);
 }
 
-Test(machines, each_machine_of_a_key_has_its_own_state_and_a_restart_keeps_its_place)
+Test(worker_machines_get, each_machine_of_a_key_has_its_own_state_and_a_restart_keeps_its_place)
 {
     const struct gm_message farewell = {
         .type = GM_MESSAGE_TROUBLE,
         .trouble = {gm_message_text("it was stopped"), .leaves = 1, .machine = 1}};
-    report(1, 0, GM_ACTIVITY_IDLE, "");
-    report(2, 1, GM_ACTIVITY_PAUSED, "on battery");
+    presence_send(1, 0, GM_ACTIVITY_IDLE, "");
+    presence_send(2, 1, GM_ACTIVITY_PAUSED, "on battery");
     market_ask(&market, FIRST, &farewell);
     /* This report was sent before the farewell, and arrives late. */
-    report(1, 0, GM_ACTIVITY_IDLE, "");
-    expect(GM_ACTIVITY_PAUSED, "on battery", false);
+    presence_send(1, 0, GM_ACTIVITY_IDLE, "");
+    activity_shown_expect(GM_ACTIVITY_PAUSED, "on battery", false);
     cr_assert(has_words(worker_listing_get().machines,
                         "\"desk\",\"activity\":\"gone\",\"activity_why\":\"it was stopped"));
-    report(3, 0, GM_ACTIVITY_IDLE, "");
-    cr_assert(machines().count == 2 && machines().whole.activity == GM_ACTIVITY_IDLE);
+    presence_send(3, 0, GM_ACTIVITY_IDLE, "");
+    cr_assert(worker_machines_get().count == 2 &&
+              worker_machines_get().whole.activity == GM_ACTIVITY_IDLE);
 }
 
-Test(machines, reports_can_neither_claim_work_nor_fill_the_memory)
+Test(worker_machines_get, reports_can_neither_claim_work_nor_fill_the_memory)
 {
     for (uint32_t machine = 1; machine < 256; machine++)
-        report(machine, machine % GM_SLOTS_MAX, (enum gm_activity)machine, "");
-    report(256, 0, GM_ACTIVITY_COMPUTING, "");
-    cr_assert(machines().count == GM_SLOTS_MAX && machines().whole.activity == GM_ACTIVITY_IDLE);
+        presence_send(machine, machine % GM_SLOTS_MAX, (enum gm_activity)machine, "");
+    presence_send(256, 0, GM_ACTIVITY_COMPUTING, "");
+    cr_assert(worker_machines_get().count == GM_SLOTS_MAX &&
+              worker_machines_get().whole.activity == GM_ACTIVITY_IDLE);
     cr_assert_eq(worker_listing_get().slots, 0);
 }

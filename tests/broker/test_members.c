@@ -25,8 +25,8 @@ static bool text_contains(struct gm_bytes bytes, const char *words)
     return false;
 }
 
-static enum gm_status change(struct gm_desk *desk, enum gm_member_action action, int who,
-                             const char *name, const char *groups)
+static enum gm_status member_change_send(struct gm_desk *desk, enum gm_member_action action,
+                                         int who, const char *name, const char *groups)
 {
     char hex[GM_KEY_HEX_SIZE];
     const struct gm_message message = {
@@ -77,7 +77,7 @@ static void access_set(struct gm_desk *desk, enum gm_broker_access access)
     desk->config.access = GM_ACCESS_KEEP;
 }
 
-static void closed_init(struct gm_desk *desk)
+static void closed_broker_init(struct gm_desk *desk)
 {
     gm_desk_init(desk);
     access_set(desk, GM_ACCESS_CLOSED);
@@ -86,7 +86,7 @@ static void closed_init(struct gm_desk *desk)
 Test(members, a_broker_stays_closed_until_it_is_opened_and_keeps_nothing_of_strangers)
 {
     struct gm_desk desk;
-    closed_init(&desk);
+    closed_broker_init(&desk);
     gm_desk_restart(&desk);
     cr_assert_not(is_key_admitted(&desk, STRANGER));
     for (int type = 0; type < 128; type++) {
@@ -105,7 +105,7 @@ Test(members, a_broker_stays_closed_until_it_is_opened_and_keeps_nothing_of_stra
 Test(members, an_invitation_is_used_up_expires_and_can_be_revoked)
 {
     struct gm_desk desk;
-    closed_init(&desk);
+    closed_broker_init(&desk);
     invite(&desk, 1, 2, "lab");
     cr_assert_eq(redeem(&desk, FIRST, 9, ""), GM_REFUSED);
     cr_assert_eq(redeem(&desk, FIRST, 1, "LAB"), GM_EXISTS);
@@ -137,22 +137,22 @@ Test(members, an_invitation_is_used_up_expires_and_can_be_revoked)
 Test(members, an_old_invitation_does_not_undo_what_the_operator_decided)
 {
     struct gm_desk desk;
-    closed_init(&desk);
+    closed_broker_init(&desk);
     invite(&desk, 1, 100, "lab");
     cr_assert_eq(redeem(&desk, FIRST, 1, ""), GM_OK);
-    cr_assert_eq(change(&desk, GM_MEMBER_SET, FIRST, "", "none"), GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_SET, FIRST, "", "none"), GM_OK);
     cr_assert_eq(redeem(&desk, FIRST, 1, ""), GM_OK);
     cr_assert_str_empty(desk.broker->roster.members[0]->groups);
-    cr_assert_eq(change(&desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
     gm_desk_restart(&desk);
     cr_assert_eq(redeem(&desk, FIRST, 1, ""), GM_REFUSED);
     invite(&desk, 2, 100, "");
     cr_assert_eq(redeem(&desk, FIRST, 2, ""), GM_OK);
-    cr_assert_eq(change(&desk, GM_MEMBER_BAN, FIRST, "", ""), GM_OK);
-    cr_assert_eq(change(&desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_BAN, FIRST, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
     invite(&desk, 3, 100, "");
     cr_assert_eq(redeem(&desk, FIRST, 3, ""), GM_REFUSED);
-    cr_assert_eq(change(&desk, GM_MEMBER_BAN, HOUSE, "", ""), GM_USAGE);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_BAN, HOUSE, "", ""), GM_USAGE);
     gm_desk_fini(&desk);
 }
 
@@ -162,10 +162,10 @@ Test(members, a_long_list_comes_in_parts)
     struct gm_message ask = {.type = GM_MESSAGE_MEMBERS_ASK};
     struct gm_desk desk;
     size_t rows = 0, parts = 0;
-    closed_init(&desk);
+    closed_broker_init(&desk);
     for (uint32_t i = 0; i < COUNT; i++) {
         gm_store_u32(desk.keys[STRANGER].public_key.bytes, i);
-        cr_assert_eq(change(&desk, GM_MEMBER_ADD, STRANGER, "", ""), GM_OK);
+        cr_assert_eq(member_change_send(&desk, GM_MEMBER_ADD, STRANGER, "", ""), GM_OK);
     }
     do {
         const struct gm_msg_listing *listing = &gm_desk_ask(&desk, OPERATOR, &ask)->listing;
@@ -194,7 +194,7 @@ Test(members, a_ban_ends_leases_and_waiting_requests_but_forfeits_nothing)
     cr_assert_null(gm_desk_ask(desk, FIRST, &wait));
     cr_assert_eq(gm_desk_lease(desk, SECOND, 1)->type, GM_MESSAGE_LEASE_NONE);
 
-    cr_assert_eq(change(desk, GM_MEMBER_BAN, FIRST, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_BAN, FIRST, "", ""), GM_OK);
     story_expect_error(&desk->out.replies[0].message, GM_REFUSED);
     cr_assert_eq(desk->broker->parked_count, 0);
     cr_assert_eq(gm_desk_lease(desk, SECOND, 2)->type, GM_MESSAGE_LEASE);
@@ -204,7 +204,7 @@ Test(members, a_ban_ends_leases_and_waiting_requests_but_forfeits_nothing)
     cr_assert_not(story_standing(&story, FIRST).banned);
     gm_desk_restart(desk);
     story_expect_error(gm_desk_lease(desk, FIRST, 5), GM_REFUSED);
-    cr_assert_eq(change(desk, GM_MEMBER_UNBAN, FIRST, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_UNBAN, FIRST, "", ""), GM_OK);
     cr_assert(is_key_admitted(desk, FIRST));
     story_fini(&story);
 }
@@ -221,10 +221,10 @@ Test(members, a_banned_buyer_gets_its_budget_back_and_a_banned_worker_loses_its_
     const uint64_t before = gm_desk_ask(desk, BUYER, &account)->account.free_nano;
     cr_assert(run_begin(&market, FIRST, &run));
     (void)run_commit(&market, &run, 2);
-    cr_assert_eq(change(desk, GM_MEMBER_BAN, FIRST, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_BAN, FIRST, "", ""), GM_OK);
     cr_assert(run_begin(&market, SECOND, &run));
-    cr_assert_eq(change(desk, GM_MEMBER_BAN, SECOND, "", ""), GM_OK);
-    cr_assert_eq(change(desk, GM_MEMBER_BAN, BUYER, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_BAN, SECOND, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_BAN, BUYER, "", ""), GM_OK);
     gm_desk_restart(desk);
     gm_desk_tick(desk, 1000);
     cr_assert_eq(market_job(&market)->state, GM_JOB_CANCELLED);
@@ -259,8 +259,8 @@ Test(members, a_restricted_job_reaches_its_workers_and_follows_their_group)
     struct gm_desk *desk = &story.desk;
     gm_lab_init(&story.lab, &story_usual);
     gm_desk_init(desk);
-    cr_assert_eq(change(desk, GM_MEMBER_ADD, FIRST, "desk", ""), GM_OK);
-    cr_assert_eq(change(desk, GM_MEMBER_ADD, SECOND, "node", "lab"), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_ADD, FIRST, "desk", ""), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_ADD, SECOND, "node", "lab"), GM_OK);
     const struct gm_message typo = {.type = GM_MESSAGE_ADMITTED_ASK,
                                     .admitted_ask.workers = gm_message_text("desk,lba")};
     story_expect_error(gm_desk_ask(desk, BUYER, &typo), GM_USAGE);
@@ -272,8 +272,8 @@ Test(members, a_restricted_job_reaches_its_workers_and_follows_their_group)
         text_contains(gm_desk_ask(desk, BUYER, &explain)->explain.text, "no admitted worker"));
 
     /* The member name passes to another key, which must not gain access to the job. */
-    cr_assert_eq(change(desk, GM_MEMBER_SET, FIRST, "none", ""), GM_OK);
-    cr_assert_eq(change(desk, GM_MEMBER_ADD, THIRD, "desk", ""), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_SET, FIRST, "none", ""), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_ADD, THIRD, "desk", ""), GM_OK);
     gm_desk_restart(desk);
     cr_assert(text_contains(gm_desk_lease(desk, THIRD, 1)->lease_none.reason, "restricted"));
     cr_assert_eq(gm_desk_lease(desk, FIRST, 1)->type, GM_MESSAGE_LEASE);
@@ -282,13 +282,13 @@ Test(members, a_restricted_job_reaches_its_workers_and_follows_their_group)
     cr_assert(gm_broker_may_read(desk->broker, &desk->keys[SECOND].public_key, program));
     cr_assert_not(gm_broker_may_read(desk->broker, &desk->keys[THIRD].public_key, program));
 
-    cr_assert_eq(change(desk, GM_MEMBER_SET, SECOND, "", "none"), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_SET, SECOND, "", "none"), GM_OK);
     cr_assert_not(gm_broker_may_read(desk->broker, &desk->keys[SECOND].public_key, program));
     cr_assert_eq(gm_desk_lease(desk, SECOND, 2)->type, GM_MESSAGE_LEASE_NONE);
-    cr_assert_eq(change(desk, GM_MEMBER_SET, THIRD, "", "lab"), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_SET, THIRD, "", "lab"), GM_OK);
     cr_assert_eq(gm_desk_lease(desk, THIRD, 2)->type, GM_MESSAGE_LEASE);
     cr_assert_eq(gm_desk_lease(desk, THIRD, 3)->type, GM_MESSAGE_LEASE);
-    cr_assert_eq(change(desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
     cr_assert_not(gm_broker_may_read(desk->broker, &desk->keys[FIRST].public_key, program));
     cr_assert(text_contains(gm_desk_lease(desk, FIRST, 2)->lease_none.reason, "restricted"));
     story_fini(&story);
@@ -301,7 +301,7 @@ Test(members, segments_of_a_restricted_job_go_to_no_other_key)
     struct run run;
     market_open(&market, &options, 1000 * GM_CREDIT_NANO);
     struct gm_desk *desk = &market.story.desk;
-    cr_assert_eq(change(desk, GM_MEMBER_ADD, FIRST, "", "lab"), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_ADD, FIRST, "", "lab"), GM_OK);
     cr_assert_eq(gm_broker_text_set(&desk->broker->jobs[0]->workers, gm_message_text("lab")),
                  GM_OK);
     cr_assert_not(run_begin(&market, SECOND, &run));
@@ -331,16 +331,16 @@ Test(members, two_stores_that_have_diverged_both_keep_every_removal)
 {
     struct gm_desk desk;
     bool changed;
-    closed_init(&desk);
+    closed_broker_init(&desk);
     invite(&desk, 1, 1, "");
-    cr_assert_eq(change(&desk, GM_MEMBER_ADD, FIRST, "", ""), GM_OK);
-    cr_assert_eq(change(&desk, GM_MEMBER_ADD, SECOND, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_ADD, FIRST, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_ADD, SECOND, "", ""), GM_OK);
     struct gm_store *lagging = copy_of(desk.store), *replica = desk.store;
-    cr_assert_eq(change(&desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
     cr_assert_eq(redeem(&desk, THIRD, 1, ""), GM_OK);
     desk.store = lagging;
     gm_desk_restart(&desk);
-    cr_assert_eq(change(&desk, GM_MEMBER_REMOVE, SECOND, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_REMOVE, SECOND, "", ""), GM_OK);
     cr_assert_eq(gm_broker_members_merge(desk.store, replica, &changed, NULL), GM_OK);
     cr_assert(changed);
     cr_assert_eq(gm_broker_ledger_copy(replica, desk.store, true, &changed, NULL), GM_OK);
@@ -377,8 +377,8 @@ static void partition_messages_exchange(struct gm_desk *first, struct gm_desk *s
 Test(members, a_new_partition_learns_the_members_and_changes_are_confirmed_when_it_has_them)
 {
     struct gm_desk first, second;
-    closed_init(&first);
-    cr_assert_eq(change(&first, GM_MEMBER_ADD, FIRST, "desk", "lab"), GM_OK);
+    closed_broker_init(&first);
+    cr_assert_eq(member_change_send(&first, GM_MEMBER_ADD, FIRST, "desk", "lab"), GM_OK);
     gm_desk_init(&second);
     first.config.partition_count = second.config.partition_count = second.config.partition = 2;
     first.config.partition = 1;
@@ -387,10 +387,10 @@ Test(members, a_new_partition_learns_the_members_and_changes_are_confirmed_when_
     partition_messages_exchange(&first, &second);
     gm_desk_restart(&second);
     cr_assert(is_key_admitted(&second, FIRST) && !is_key_admitted(&second, STRANGER));
-    cr_assert_eq(change(&second, GM_MEMBER_REMOVE, FIRST, "", ""), GM_STALE);
-    cr_assert_eq(change(&first, GM_MEMBER_REMOVE, FIRST, "", ""), GM_BUSY);
+    cr_assert_eq(member_change_send(&second, GM_MEMBER_REMOVE, FIRST, "", ""), GM_STALE);
+    cr_assert_eq(member_change_send(&first, GM_MEMBER_REMOVE, FIRST, "", ""), GM_BUSY);
     partition_messages_exchange(&first, &second);
-    cr_assert_eq(change(&first, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(&first, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
     cr_assert_not(is_key_admitted(&second, FIRST));
     gm_desk_fini(&first);
     gm_desk_fini(&second);

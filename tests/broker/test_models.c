@@ -57,15 +57,15 @@ Test(models, jobs_go_where_their_model_is_until_another_has_waited_for_long)
     first->recipe.frozen_count = second->recipe.frozen_count = 1;
 
     /* An update task does not read the base model. */
-    gm_broker_model_note(peer, second, GM_TASK_UPDATE);
+    gm_broker_cached_model_record(peer, second, GM_TASK_UPDATE);
     cr_assert_eq(scheduled_job(&desk), first, "without any model, the jobs' order decides");
-    gm_broker_model_note(peer, second, GM_TASK_GRADIENT);
+    gm_broker_cached_model_record(peer, second, GM_TASK_GRADIENT);
     cr_assert_eq(scheduled_job(&desk), second);
     second->work += 10 * second->sizes.flops[GM_TASK_GRADIENT];
     cr_assert_eq(scheduled_job(&desk), second, "ten tasks are no reason to fetch a model");
     second->work += 100 * second->sizes.flops[GM_TASK_GRADIENT];
     cr_assert_eq(scheduled_job(&desk), first, "the other job waits for ever");
-    gm_broker_model_note(peer, first, GM_TASK_GRADIENT);
+    gm_broker_cached_model_record(peer, first, GM_TASK_GRADIENT);
     first->work = second->work + 1;
     cr_assert_eq(scheduled_job(&desk), second, "who has both models gives both their turn");
 
@@ -87,12 +87,12 @@ Test(models, the_newest_are_remembered)
     for (int i = 1; i <= GM_BROKER_MODELS + 1; i++) {
         model.bytes[0] = (uint8_t)i;
         cr_assert(!gm_broker_has_model(&peer, &job));
-        gm_broker_model_note(&peer, &job, GM_TASK_GRADIENT);
-        gm_broker_model_note(&peer, &job, GM_TASK_GRADIENT);
+        gm_broker_cached_model_record(&peer, &job, GM_TASK_GRADIENT);
+        gm_broker_cached_model_record(&peer, &job, GM_TASK_GRADIENT);
         cr_assert(gm_broker_has_model(&peer, &job));
         if (i == GM_BROKER_MODELS) {
             model.bytes[0] = 1; /* Model 1 is used again, which leaves model 2 as the oldest. */
-            gm_broker_model_note(&peer, &job, GM_TASK_EVALUATE);
+            gm_broker_cached_model_record(&peer, &job, GM_TASK_EVALUATE);
         }
     }
     for (int i = 1; i <= GM_BROKER_MODELS + 1; i++) {

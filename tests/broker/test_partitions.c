@@ -53,7 +53,7 @@ struct bag {
     size_t count;
 };
 
-static enum gm_status letter_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status mail_entry_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     struct bag *bag = ctx;
     (void)err;
@@ -73,7 +73,8 @@ static size_t letters_deliver(struct market *market, uint32_t from, uint32_t to)
     const struct gm_entry_key last = gm_broker_mail_key(to + 1, 0);
     bag.count = 0;
     cr_assert_eq(
-        gm_store_range(market->at[from - 1]->store, &first, &last, letter_copy, &bag, NULL), GM_OK);
+        gm_store_range(market->at[from - 1]->store, &first, &last, mail_entry_copy, &bag, NULL),
+        GM_OK);
     for (size_t i = 0; i < bag.count; i++) {
         struct gm_broker_event event = {
             .kind = GM_BROKER_MAIL,
@@ -286,7 +287,8 @@ Test(desks, a_standby_sends_no_credits_under_the_number_of_a_lost_message)
         gm_desk_fini(&desks[i]);
 }
 
-static enum gm_status others_count(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status other_kind_leaves_count(void *ctx, const struct gm_entry *entry,
+                                              struct gm_error *err)
 {
     struct gm_leaf *leaf = gm_mem_new(1, sizeof *leaf);
     cr_assert_not_null(leaf);
@@ -342,7 +344,8 @@ Test(desks, each_log_notes_at_a_days_end_how_far_the_others_are)
     const struct gm_entry_key from = {.kind = GM_ENTRY_LOG}, to = {.kind = GM_ENTRY_LOG + 1};
     struct gm_error err;
     int count = 0;
-    cr_assert_eq(gm_store_range(desks[2].store, &from, &to, others_count, &count, &err), GM_OK);
+    cr_assert_eq(gm_store_range(desks[2].store, &from, &to, other_kind_leaves_count, &count, &err),
+                 GM_OK);
     cr_assert_eq(count, 1);
     for (int i = 0; i < DESKS; i++)
         gm_desk_fini(&desks[i]);

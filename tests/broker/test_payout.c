@@ -17,7 +17,7 @@ static const char *const homes[] = {"0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed"
 
 static struct payday payday;
 
-static void open_usual(uint32_t fee_ppm)
+static void default_payday_open(uint32_t fee_ppm)
 {
     struct gm_broker_config terms = {.fee_ppm = fee_ppm};
     payday_contract_add(&terms, "8453:0xD1220A0cf47c7B9Be7A2E6BA89F429762e7b9aDb:18");
@@ -49,7 +49,7 @@ static uint64_t settled_total_nano(uint64_t chain, const char *home)
 
 Test(payout, the_first_address_gets_all_that_was_earned_and_is_paid_once_a_day)
 {
-    open_usual(100000);
+    default_payday_open(100000);
     payday_work(&payday, GM_DESK_WORKER, 10);
     payday_wait(&payday, 9);
     const uint64_t earned = payday_free_balance_nano(&payday, GM_DESK_WORKER);
@@ -73,7 +73,7 @@ Test(payout, the_first_address_gets_all_that_was_earned_and_is_paid_once_a_day)
 
 Test(payout, another_address_gets_what_is_earned_from_a_week_later_on)
 {
-    open_usual(0);
+    default_payday_open(0);
     payday_work(&payday, GM_DESK_WORKER, 4);
     cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
                  GM_MESSAGE_OK);
@@ -95,7 +95,7 @@ Test(payout, another_address_gets_what_is_earned_from_a_week_later_on)
 
 Test(payout, a_change_can_be_taken_back_until_it_holds)
 {
-    open_usual(0);
+    default_payday_open(0);
     payday_work(&payday, GM_DESK_WORKER, 1);
     cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
                  GM_MESSAGE_OK);
@@ -116,7 +116,7 @@ Test(payout, a_change_can_be_taken_back_until_it_holds)
 
 Test(payout, two_keys_may_have_one_address)
 {
-    open_usual(0);
+    default_payday_open(0);
     payday_work(&payday, GM_DESK_WORKER, 2);
     payday_work(&payday, GM_DESK_OTHER, 3);
     payday_wait(&payday, 9);
@@ -136,7 +136,7 @@ Test(payout, two_keys_may_have_one_address)
    been spent. */
 Test(payout, only_what_was_earned_and_is_there_still_goes)
 {
-    open_usual(0);
+    default_payday_open(0);
     payday_work(&payday, GM_DESK_WORKER, 3);
     cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
                  GM_MESSAGE_OK);
@@ -159,7 +159,7 @@ Test(payout, only_what_was_earned_and_is_there_still_goes)
 Test(payout, strangers_cannot_write_into_the_log_nor_settle)
 {
     struct gm_message settle = {.type = GM_MESSAGE_SETTLE};
-    open_usual(0);
+    default_payday_open(0);
     expect_refusal(payday_address_register(&payday, GM_DESK_OTHER, 8453, homes[0]),
                    "earned nothing yet");
     payday_work(&payday, GM_DESK_WORKER, 1);
@@ -190,9 +190,9 @@ static enum gm_status leaf_visit(void *ctx, const struct gm_entry *entry, struct
 {
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_LEAF_BYTES_MAX);
-    cr_assert_eq(gm_broker_log_leaf(entry->value, &bytes), GM_OK);
+    cr_assert_eq(gm_broker_log_leaf_encode(entry->value, &bytes), GM_OK);
     cr_assert_eq(gm_leaf_read(&leaf, gm_buf_view(&bytes), err), GM_OK, "%s", err->text);
-    cr_assert_eq(gm_tlog_books_add(&books, &leaf, err), GM_OK, "%s", err->text);
+    cr_assert_eq(gm_tlog_books_leaf_apply(&books, &leaf, err), GM_OK, "%s", err->text);
     *(size_t *)ctx += leaf.kind == GM_LEAF_PAYOUT;
     gm_buf_fini(&bytes);
     return GM_OK;
@@ -203,7 +203,7 @@ Test(payout, the_log_tells_what_every_address_has)
     const struct gm_entry_key from = {.kind = GM_ENTRY_LOG}, to = {.kind = GM_ENTRY_LOG + 1};
     struct gm_error err = {.text = ""};
     size_t named = 0;
-    open_usual(50000);
+    default_payday_open(50000);
     for (int i = 0; i < 3; i++) {
         payday_work(&payday, GM_DESK_WORKER, 2);
         payday_work(&payday, GM_DESK_OTHER, 1);

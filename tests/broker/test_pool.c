@@ -29,7 +29,7 @@ static void pool_open(uint32_t replicate_ppm)
     market_establish(&market, SECOND, 1);
 }
 
-static void hello(int who, uint64_t slot, uint64_t flops_per_s, const char *label)
+static void hello_send(int who, uint64_t slot, uint64_t flops_per_s, const char *label)
 {
     const struct gm_message message = {.type = GM_MESSAGE_HELLO,
                                        .hello = {.profiles = GM_PROFILES_ALL,
@@ -39,7 +39,7 @@ static void hello(int who, uint64_t slot, uint64_t flops_per_s, const char *labe
     cr_assert_eq(market_ask(&market, who, &message)->type, GM_MESSAGE_HELLO_OK);
 }
 
-static const struct gm_message *slot_ask(int who, uint64_t slot)
+static const struct gm_message *slot_lease_ask(int who, uint64_t slot)
 {
     struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK,
                              .lease_ask = {.slot = slot,
@@ -78,13 +78,13 @@ static struct gm_msg_worker_info worker_listing_get(int who)
 static void two_devices_open(void)
 {
     pool_open(GM_PPM);
-    hello(FIRST, 0, UINT64_C(1) << 40, "");
-    hello(SECOND, CPU, UINT64_C(1) << 32, "");
-    hello(SECOND, GPU, UINT64_C(1) << 40, "");
+    hello_send(FIRST, 0, UINT64_C(1) << 40, "");
+    hello_send(SECOND, CPU, UINT64_C(1) << 32, "");
+    hello_send(SECOND, GPU, UINT64_C(1) << 40, "");
     gm_desk_event(&market.story.desk,
                   &(struct gm_broker_event){.kind = GM_BROKER_PAUSE, .reason = "for a moment"});
-    cr_assert_eq(slot_ask(SECOND, CPU)->type, GM_MESSAGE_LEASE_NONE);
-    cr_assert_eq(slot_ask(SECOND, GPU)->type, GM_MESSAGE_LEASE_NONE);
+    cr_assert_eq(slot_lease_ask(SECOND, CPU)->type, GM_MESSAGE_LEASE_NONE);
+    cr_assert_eq(slot_lease_ask(SECOND, GPU)->type, GM_MESSAGE_LEASE_NONE);
     gm_desk_event(&market.story.desk, &(struct gm_broker_event){.kind = GM_BROKER_PAUSE});
     cr_assert(run_begin(&market, FIRST, &first));
 }
@@ -92,17 +92,17 @@ static void two_devices_open(void)
 Test(pool, a_twin_goes_to_the_fast_device_of_its_key)
 {
     two_devices_open();
-    cr_assert_eq(slot_ask(SECOND, CPU)->type, GM_MESSAGE_LEASE_NONE);
-    cr_assert_eq(slot_ask(SECOND, GPU)->type, GM_MESSAGE_LEASE);
+    cr_assert_eq(slot_lease_ask(SECOND, CPU)->type, GM_MESSAGE_LEASE_NONE);
+    cr_assert_eq(slot_lease_ask(SECOND, GPU)->type, GM_MESSAGE_LEASE);
 }
 
 Test(pool, the_slow_device_gets_it_once_the_fast_one_is_gone)
 {
     two_devices_open();
     market_wait(&market, 4, (const struct run *const[]){&first, NULL});
-    cr_assert_eq(slot_ask(SECOND, CPU)->type, GM_MESSAGE_LEASE_NONE);
+    cr_assert_eq(slot_lease_ask(SECOND, CPU)->type, GM_MESSAGE_LEASE_NONE);
     market_wait(&market, 4, (const struct run *const[]){&first, NULL});
-    cr_assert_eq(slot_ask(SECOND, CPU)->type, GM_MESSAGE_LEASE);
+    cr_assert_eq(slot_lease_ask(SECOND, CPU)->type, GM_MESSAGE_LEASE);
 }
 
 Test(pool, a_draw_among_idle_keys_is_reported_as_even_although_they_have_weight)
@@ -118,8 +118,8 @@ Test(pool, a_draw_that_finds_no_idle_key_is_reported_as_even_too)
 {
     pool_open(GM_PPM);
     market.story.desk.broker->config.draws_evenly = true;
-    hello(FIRST, 0, UINT64_C(1) << 40, "");
-    hello(SECOND, 0, UINT64_C(1) << 32, "");
+    hello_send(FIRST, 0, UINT64_C(1) << 40, "");
+    hello_send(SECOND, 0, UINT64_C(1) << 32, "");
     market_wait(&market, 20, NULL);
     cr_assert(run_begin(&market, FIRST, &first));
     market_wait(&market, 5, (const struct run *const[]){&first, NULL});
@@ -163,9 +163,9 @@ Test(pool, a_broken_card_rests_longer_each_time_and_one_result_clears_it)
     for (size_t i = 0; i < sizeof waits_s / sizeof *waits_s; i++) {
         cr_assert_eq(segment_await(), waits_s[i], "before failure %zu", i + 1);
         audit_fail();
-        hello(FIRST, 0, 0, ""); /* Reopening the device does not end the backoff. */
+        hello_send(FIRST, 0, 0, ""); /* Reopening the device does not end the backoff. */
     }
-    const struct gm_msg_lease_none none = slot_ask(FIRST, 0)->lease_none;
+    const struct gm_msg_lease_none none = slot_lease_ask(FIRST, 0)->lease_none;
     cr_assert(none.void_ms >= 570000 && has_words(none.reason, "failed 10 times in a row"));
     cr_assert(has_words(worker_listing_get(FIRST).trouble, "slot 0 has failed 10 times"));
     cr_assert(worker_listing_get(FIRST).dropped == 10 && !may_run_other_job());
@@ -190,10 +190,10 @@ Test(pool, a_job_that_nobody_can_run_keeps_no_card_from_other_jobs)
 
 /* ---- what people see ---- */
 
-static void labelled_work(void)
+static void labelled_worker_run(void)
 {
     pool_open(GM_PPM);
-    hello(FIRST, 0, 0, "pod-7\x1b[2J");
+    hello_send(FIRST, 0, 0, "pod-7\x1b[2J");
     market_wait(&market, 5, NULL);
     cr_assert(run_begin(&market, FIRST, &first));
     run_commit(&market, &first, 1);
@@ -208,7 +208,7 @@ Test(pool, the_operator_sees_label_share_and_farewell_also_after_a_restart)
 {
     const struct gm_message farewell = {.type = GM_MESSAGE_TROUBLE,
                                         .trouble = {gm_message_text("it was preempted"), 1}};
-    labelled_work();
+    labelled_worker_run();
     cr_assert(worker_listing_get(FIRST).computing_ms == 30000 &&
               worker_listing_get(FIRST).farewell.size_bytes == 0);
     const uint64_t left_ms = market.story.desk.unix_ms;
@@ -226,7 +226,7 @@ Test(pool, the_operator_sees_label_share_and_farewell_also_after_a_restart)
 
 Test(pool, a_worker_that_went_to_another_partition_is_not_called_silent)
 {
-    labelled_work();
+    labelled_worker_run();
     gm_broker_peer_find(market.story.desk.broker, &market.story.desk.keys[FIRST].public_key)->sent =
         true;
     market_wait(&market, 60, NULL);
@@ -236,7 +236,7 @@ Test(pool, a_worker_that_went_to_another_partition_is_not_called_silent)
 Test(pool, a_buyer_gets_the_timeline_of_its_own_job_without_labels)
 {
     struct gm_message ask = {.type = GM_MESSAGE_PAGE_ASK};
-    labelled_work();
+    labelled_worker_run();
     memcpy(ask.page_ask.job, market.story.job, GM_ID_BYTES);
     cr_assert_eq(market_ask(&market, THIRD, &ask)->type, GM_MESSAGE_ERROR);
     const struct gm_bytes page = market_ask(&market, BUYER, &ask)->page.json;

@@ -63,7 +63,7 @@ static struct gm_store *store_open(uint16_t port, const char *database)
     return store;
 }
 
-static void put(struct gm_store *store, const char *key)
+static void store_key_write(struct gm_store *store, const char *key)
 {
     struct gm_error err = {.text = ""};
     const struct gm_entry entry = store_entry(1, key, "x");
@@ -119,7 +119,7 @@ Test(postgres_faults, a_standby_that_dies_at_any_moment_holds_nobody_up)
         while (!atomic_load(&proxy.silent) && !atomic_load(&standby.done))
             (void)poll(NULL, 0, LOOK_MS);
         died = !atomic_load(&standby.done);
-        put(active, "a");
+        store_key_write(active, "a");
         proxy_close(&proxy);
         const enum gm_status status = call_end(&standby);
         cr_assert(died ? status == GM_IO || status == GM_UNAVAILABLE : status == GM_BUSY);
@@ -144,7 +144,7 @@ Test(postgres_faults, a_broker_that_dies_amid_a_large_batch_is_followed)
     struct call dead = {.store = store_open(proxy.port, "batch?tcp_user_timeout=0"),
                         .entries = entries,
                         .count = COUNT};
-    put(dead.store, "a");
+    store_key_write(dead.store, "a");
     for (int i = 0; i < COUNT; i++) {
         entries[i] = (struct gm_entry){.key = {2, sizeof i, {0}}, .value = {value, sizeof value}};
         memcpy(entries[i].key.bytes, &i, sizeof i);
@@ -159,7 +159,7 @@ Test(postgres_faults, a_broker_that_dies_amid_a_large_batch_is_followed)
     while ((status = gm_store_postgres_open(url, 0, true, &next, &err)) == GM_BUSY)
         (void)poll(NULL, 0, 10 * LOOK_MS);
     cr_assert_eq(status, GM_OK, "%s", err.text);
-    put(next, "b");
+    store_key_write(next, "b");
     atomic_store(&proxy.cut, true);
     cr_assert_eq(call_end(&dead), GM_STALE);
     store_expect(next, "1:a=x 1:b=x ");
@@ -177,10 +177,10 @@ Test(postgres_faults, a_server_that_goes_silent_is_left_for_a_new_connection)
     proxy_open(&proxy, server_port());
     struct gm_store *store = store_open(proxy.port, "silent?tcp_user_timeout=2000");
     atomic_store(&proxy.answers_left, 0);
-    put(store, "a");
+    store_key_write(store, "a");
     cr_assert(atomic_exchange(&proxy.silent, false));
     atomic_store(&proxy.bytes_left, 0);
-    put(store, "b");
+    store_key_write(store, "b");
     cr_assert(atomic_load(&proxy.silent));
     store_expect(store, "1:a=x 1:b=x ");
     cr_assert_eq(sql_number_query("silent", "SELECT written FROM gradmill_broker"), 2);
@@ -188,7 +188,7 @@ Test(postgres_faults, a_server_that_goes_silent_is_left_for_a_new_connection)
     proxy_close(&proxy);
 }
 
-static void server_set(const char *sql)
+static void server_setting_apply(const char *sql)
 {
     (void)sql_number_query("postgres", sql);
     (void)sql_number_query("postgres", "SELECT pg_reload_conf()");
@@ -203,19 +203,19 @@ Test(postgres_faults, a_commit_that_is_still_under_way_counts)
     (void)sql_number_query("postgres", "CREATE DATABASE late");
     proxy_open(&proxy, server_port());
     struct call call = {.store = store_open(proxy.port, "late"), .entries = &entry, .count = 1};
-    server_set("ALTER SYSTEM SET synchronous_standby_names = 'nobody'");
+    server_setting_apply("ALTER SYSTEM SET synchronous_standby_names = 'nobody'");
     /* Sessions learn of this setting through the checkpointer. */
     (void)sql_number_query("postgres", "CHECKPOINT");
     call_start(&call);
     const pid_t session = (pid_t)sql_nonzero_await(
         "late", "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
     cr_assert_eq(kill(session, SIGSTOP), 0);
-    server_set("ALTER SYSTEM RESET synchronous_standby_names");
+    server_setting_apply("ALTER SYSTEM RESET synchronous_standby_names");
     atomic_store(&proxy.cut, true);
     (void)sql_nonzero_await("late", "SELECT count(*) FROM pg_locks WHERE NOT granted");
     cr_assert_eq(kill(session, SIGCONT), 0);
     cr_assert_eq(call_end(&call), GM_OK);
-    put(call.store, "b");
+    store_key_write(call.store, "b");
     store_expect(call.store, "1:a=x 1:b=x ");
     cr_assert_eq(sql_number_query("late", "SELECT written FROM gradmill_broker"), 2);
     gm_store_close(call.store);
@@ -229,7 +229,7 @@ Test(postgres_faults, a_server_that_becomes_read_only_is_left_whatever_the_url_s
     enum gm_status status;
     (void)sql_number_query("postgres", "CREATE DATABASE demoted");
     struct gm_store *store = store_open(server_port(), "demoted?target_session_attrs=any");
-    server_set("ALTER SYSTEM SET default_transaction_read_only = on");
+    server_setting_apply("ALTER SYSTEM SET default_transaction_read_only = on");
     while ((status = gm_store_keep(store, NULL)) == GM_OK)
         continue;
     const enum gm_status again = gm_store_keep(store, &err);
@@ -239,7 +239,7 @@ Test(postgres_faults, a_server_that_becomes_read_only_is_left_whatever_the_url_s
     cr_assert_not_null(strstr(err.text, "session is read-only"), "%s", err.text);
     while (gm_store_keep(store, NULL) == GM_IO)
         continue;
-    put(store, "a");
+    store_key_write(store, "a");
     gm_store_close(store);
 }
 
@@ -278,7 +278,7 @@ Test(postgres_faults, a_broker_on_a_copy_of_the_database_is_left_alone)
     atomic_store(&proxy.cut, true);
     while (gm_store_keep(copy, NULL) == GM_OK)
         continue;
-    put(copy, "a");
+    store_key_write(copy, "a");
     cr_assert_eq(sql_number_query("original", holder), session);
     gm_store_close(copy);
     gm_store_close(original);

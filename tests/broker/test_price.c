@@ -12,7 +12,7 @@ enum { EPOCHS_A_DAY = 144 };
 static const uint64_t START = 5555000000;
 
 /* Returns the factor by which the price changes after a day of identical epochs. */
-static double after_a_day(struct gm_broker_epoch epoch)
+static double daily_price_factor(struct gm_broker_epoch epoch)
 {
     uint64_t price = START;
     for (int i = 0; i < EPOCHS_A_DAY; i++)
@@ -22,14 +22,17 @@ static double after_a_day(struct gm_broker_epoch epoch)
 
 Test(price, a_day_moves_it_by_two_at_most)
 {
-    cr_assert_float_eq(after_a_day((struct gm_broker_epoch){1000000, 0, 100000, 100000}), 2, 1e-9);
-    cr_assert_float_eq(after_a_day((struct gm_broker_epoch){0, 150000, 300000, 150000}), 0.5, 1e-9);
+    cr_assert_float_eq(daily_price_factor((struct gm_broker_epoch){1000000, 0, 100000, 100000}), 2,
+                       1e-9);
+    cr_assert_float_eq(daily_price_factor((struct gm_broker_epoch){0, 150000, 300000, 150000}), 0.5,
+                       1e-9);
 }
 
 Test(price, it_stays_while_a_tenth_is_idle_and_nothing_waits)
 {
-    cr_assert_float_eq(after_a_day((struct gm_broker_epoch){0, 10000, 100000, 90000}), 1, 1e-9);
-    cr_assert_float_eq(after_a_day((struct gm_broker_epoch){0, 0, 0, 0}), 1, 1e-9);
+    cr_assert_float_eq(daily_price_factor((struct gm_broker_epoch){0, 10000, 100000, 90000}), 1,
+                       1e-9);
+    cr_assert_float_eq(daily_price_factor((struct gm_broker_epoch){0, 0, 0, 0}), 1, 1e-9);
 }
 
 /* If no work was delivered, the imbalance has no scale, so the price moves by an eighth in the

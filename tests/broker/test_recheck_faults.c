@@ -32,7 +32,7 @@ static void dataset_lose(struct story *story)
     blob_lose(story, story->lab.recipe.train[0].root);
 }
 
-static void dataset_return(struct story *story)
+static void dataset_restore(struct story *story)
 {
     gm_blob_set_add(&story->desk.blobs, &story->lab.recipe.train[0].root);
     gm_desk_tick(&story->desk, 1);
@@ -111,7 +111,7 @@ Test(recheck_faults, the_same_submit_after_a_cancel_is_a_new_job)
     market_open(&story, PRICE);
     run_to(&story, 5);
     dataset_lose(&story);
-    dataset_return(&story);
+    dataset_restore(&story);
     cr_assert(task_take(&story, HONEST, false));
     cancel(&story);
     submit_again(&story);
@@ -125,7 +125,7 @@ static void fail_and_resume(struct story *story)
     dataset_lose(story);
     gm_desk_tick(&story->desk, 31 * DAY_MS);
     cr_assert_eq(info(story).state, GM_JOB_FAILED);
-    dataset_return(story);
+    dataset_restore(story);
     submit_again(story);
     cr_assert_eq(info(story).step, 20);
 }
@@ -194,7 +194,7 @@ Test(recheck_faults, status_shows_the_loss_of_the_newest_step_during_a_recheck)
 }
 
 /* Forces a replay of the step's first gradient, as if it had been drawn at random. */
-static void replay_draw(struct story *story, uint32_t step)
+static void gradient_replay_force(struct story *story, uint32_t step)
 {
     const struct gm_task_id id = {GM_TASK_GRADIENT, step, 0, 0};
     gm_broker_task_find(job_of(story), id)->replay = GM_BROKER_DRAWN;
@@ -212,7 +212,7 @@ Test(recheck_faults, a_step_that_is_taken_up_late_forgets_its_earlier_results)
     get_caught(&story, LIAR);
     run_to(&story, 15);
     cr_assert(task_do(&story, HONEST, false) && task_do(&story, HONEST, false));
-    replay_draw(&story, 15);
+    gradient_replay_force(&story, 15);
     cr_assert(task_take(&story, HOUSE, false));
     cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_KEEP, 0)->type, GM_MESSAGE_OK);
     story_attest(&story, HOUSE);
@@ -233,7 +233,7 @@ Test(recheck_faults, a_cancel_does_not_clear_a_key_that_was_found_wrong)
                                  .release = {.reason = GM_RELEASE_SUSPEND}};
     market_open(&story, 0);
     shards_contribute(&story, LIAR, 19, 1, true);
-    replay_draw(&story, 19);
+    gradient_replay_force(&story, 19);
     cr_assert(task_take(&story, HOUSE, false));
     cr_assert(task_take(&story, LIAR, true));
     story_attest(&story, LIAR);
@@ -258,7 +258,7 @@ Test(recheck_faults, the_last_doubt_of_a_range_is_the_one_that_a_search_by_steps
     uint32_t wrong = 0;
     for (uint32_t from = 0; from < 400; from++) {
         for (uint32_t end = from, after = from; end < 400; end++) {
-            wrong += gm_broker_provenance_doubt_end(job, from, end) != after;
+            wrong += gm_broker_doubtful_steps_end(job, from, end) != after;
             after = gm_broker_provenance_is(job, GM_BROKER_STEPS_DOUBTFUL, end) ? end + 1 : after;
         }
     }
@@ -279,13 +279,13 @@ struct chance {
     bool lacking;
 };
 
-static uint32_t draw(struct chance *chance, uint32_t count)
+static uint32_t random_below(struct chance *chance, uint32_t count)
 {
     chance->state = chance->state * 6364136223846793005u + 1442695040888963407u;
     return (uint32_t)(chance->state >> 33) % count;
 }
 
-static void work_advance(struct chance *chance, int who, bool wrong)
+static void worker_task_advance(struct chance *chance, int who, bool wrong)
 {
     struct story *story = &chance->story;
     struct gm_handwork *work = &chance->held[who];
@@ -305,7 +305,7 @@ static void work_advance(struct chance *chance, int who, bool wrong)
     }
 }
 
-static void blobs_change(struct chance *chance)
+static void blob_lose_or_restore(struct chance *chance)
 {
     struct story *story = &chance->story;
     const struct gm_broker_job *job = job_of(story);
@@ -313,25 +313,25 @@ static void blobs_change(struct chance *chance)
         gm_blob_set_add(&story->desk.blobs, &chance->lost);
         gm_desk_tick(&story->desk, 1);
     } else if (job->kept_count > 0) {
-        chance->lost = draw(chance, 3) == 0
+        chance->lost = random_below(chance, 3) == 0
                            ? story->lab.recipe.train[0].root
-                           : job->kept[draw(chance, (uint32_t)job->kept_count)]->roots[0];
+                           : job->kept[random_below(chance, (uint32_t)job->kept_count)]->roots[0];
         blob_lose(story, chance->lost);
     }
     chance->lacking = !chance->lacking && job_of(story)->kept_count > 0;
 }
 
-static void event_draw(struct chance *chance)
+static void random_event_run(struct chance *chance)
 {
     static const int workers[] = {HOUSE, HOUSE, HONEST, 7, SECOND_LIAR, LIAR};
     struct story *story = &chance->story;
-    const uint32_t lot = draw(chance, 400);
+    const uint32_t lot = random_below(chance, 400);
     if (lot < 16) {
         (void)recheck_choice_send(story, lot < 10 ? GM_RECHECK_PAY : GM_RECHECK_KEEP, 0);
     } else if (lot < 22) {
         gm_desk_restart(&story->desk);
     } else if (lot < (chance->lacking ? 50 : 25)) {
-        blobs_change(chance);
+        blob_lose_or_restore(chance);
     } else if (lot >= 64 && lot < 80 && job_of(story)->broken &&
                gm_broker_job_shown_state(job_of(story)) == GM_JOB_RUNNING) {
         submit_again(story);
@@ -340,9 +340,9 @@ static void event_draw(struct chance *chance)
     } else if (lot > 50 && lot < 64) {
         gm_desk_tick(&story->desk, lot < 56 ? 700000 : 1000);
     } else {
-        const int who = workers[draw(chance, sizeof workers / sizeof *workers)];
+        const int who = workers[random_below(chance, sizeof workers / sizeof *workers)];
         const bool lies = who == LIAR || who == SECOND_LIAR;
-        work_advance(chance, who, lies && draw(chance, 4) == 0);
+        worker_task_advance(chance, who, lies && random_below(chance, 4) == 0);
     }
 }
 
@@ -352,16 +352,17 @@ static void random_scenario_run(uint64_t seed)
     struct story *story = &chance->story;
     chance->state = seed;
     market_open(story, seed % 3 == 0 ? 0 : PRICE);
-    shards_contribute(story, SECOND_LIAR, 1 + draw(chance, 4), 2, draw(chance, 2) == 0);
-    shards_contribute(story, LIAR, 7, 3, draw(chance, 2) == 0);
+    shards_contribute(story, SECOND_LIAR, 1 + random_below(chance, 4), 2,
+                      random_below(chance, 2) == 0);
+    shards_contribute(story, LIAR, 7, 3, random_below(chance, 2) == 0);
     run_to(story, seed % 4 == 0 ? STEPS - 1 : 18);
     story->desk.config.replica_ppm_min = 300000;
     gm_desk_restart(&story->desk);
     get_caught(story, LIAR);
     for (int i = 0; i < EVENTS; i++)
-        event_draw(chance);
+        random_event_run(chance);
     if (chance->lacking)
-        blobs_change(chance);
+        blob_lose_or_restore(chance);
     gm_desk_tick(&story->desk, DAY_MS);
     for (int i = 0; i < 4; i++) {
         if (i == 2 && !story_standing(story, SECOND_LIAR).banned)

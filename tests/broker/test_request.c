@@ -15,13 +15,13 @@ enum { OPERATOR = 1, MANY = 1030 };
 static struct payday payday;
 static struct gm_desk *const desk = &payday.story.desk;
 
-static enum gm_status ask(int who, const struct gm_message *message)
+static enum gm_status request_send(int who, const struct gm_message *message)
 {
     const struct gm_message *reply = gm_desk_ask(desk, who, message);
     return reply->type == GM_MESSAGE_ERROR ? (enum gm_status)reply->error.status : GM_OK;
 }
 
-static struct gm_message credit_of(int key, uint64_t nano, bool out, uint64_t id)
+static struct gm_message credit_message_make(int key, uint64_t nano, bool out, uint64_t id)
 {
     struct gm_message message = {.type = GM_MESSAGE_CREDIT, .credit = {.nano = nano, .out = out}};
     gm_store_u64(message.credit.request + 8, id);
@@ -31,15 +31,15 @@ static struct gm_message credit_of(int key, uint64_t nano, bool out, uint64_t id
 
 static enum gm_status credit(int key, uint64_t nano, bool out, uint64_t id)
 {
-    const struct gm_message message = credit_of(key, nano, out, id);
-    return ask(OPERATOR, &message);
+    const struct gm_message message = credit_message_make(key, nano, out, id);
+    return request_send(OPERATOR, &message);
 }
 
-static enum gm_status bond(uint64_t nano, bool out, uint64_t id)
+static enum gm_status bond_request_send(uint64_t nano, bool out, uint64_t id)
 {
     struct gm_message message = {.type = GM_MESSAGE_BOND, .bond = {.nano = nano, .out = out}};
     gm_store_u64(message.bond.request + 8, id);
-    return ask(GM_DESK_WORKER, &message);
+    return request_send(GM_DESK_WORKER, &message);
 }
 
 Test(request, an_id_is_never_forgotten_and_keeps_its_arguments)
@@ -59,7 +59,7 @@ Test(request, an_id_is_never_forgotten_and_keeps_its_arguments)
 Test(request, two_in_one_transaction_book_once)
 {
     gm_desk_init(desk);
-    const struct gm_message message = credit_of(GM_DESK_WORKER, 5, false, 1);
+    const struct gm_message message = credit_message_make(GM_DESK_WORKER, 5, false, 1);
     const struct gm_broker_event event = {
         .kind = GM_BROKER_REQUEST, .peer = desk->keys[OPERATOR].public_key, .message = &message};
     for (int i = 0; i < 2; i++)
@@ -75,10 +75,10 @@ Test(request, an_id_belongs_to_its_key)
     const uint64_t before = payday_free_balance_nano(&payday, GM_DESK_WORKER);
     cr_assert_eq(credit(GM_DESK_WORKER, 100, false, 1), GM_OK);
     for (int i = 0; i < 2; i++) {
-        cr_assert_eq(bond(10, false, 1), GM_OK);
-        cr_assert_eq(bond(10, false, 2), GM_OK);
+        cr_assert_eq(bond_request_send(10, false, 1), GM_OK);
+        cr_assert_eq(bond_request_send(10, false, 2), GM_OK);
     }
-    cr_assert_eq(bond(10, true, 2), GM_EXISTS);
+    cr_assert_eq(bond_request_send(10, true, 2), GM_EXISTS);
     cr_assert_eq(credit(GM_DESK_WORKER, 100, false, 2), GM_OK);
     cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), before + 180);
     payday_close(&payday);
@@ -93,7 +93,7 @@ Test(request, a_restore_brings_ids_back_with_their_postings)
     cr_assert_eq(credit(GM_DESK_WORKER, 5, false, 1), GM_OK);
     /* Imitate a copy of the ledger that was cut off between the next request's record and its
        balances. */
-    const struct gm_message second = credit_of(GM_DESK_WORKER, 7, false, 2);
+    const struct gm_message second = credit_message_make(GM_DESK_WORKER, 7, false, 2);
     const struct gm_broker_event event = {
         .kind = GM_BROKER_REQUEST, .peer = desk->keys[OPERATOR].public_key, .message = &second};
     gm_broker_out_reset(&desk->out);
@@ -130,7 +130,7 @@ static void cancel(const uint8_t job[static GM_ID_BYTES])
 {
     struct gm_message message = {.type = GM_MESSAGE_CANCEL};
     memcpy(message.cancel.job, job, GM_ID_BYTES);
-    cr_assert_eq(ask(OPERATOR, &message), GM_OK);
+    cr_assert_eq(request_send(OPERATOR, &message), GM_OK);
 }
 
 /* The job is free, so its cancellation has no ledger posting that would reveal that the two
@@ -189,7 +189,7 @@ static enum gm_status claim(int who, uint64_t id, uint64_t partition)
 {
     struct gm_message message = {.type = GM_MESSAGE_REQUEST_ASK, .request_ask.claim = partition};
     gm_store_u64(message.request_ask.request + 8, id);
-    return ask(who, &message);
+    return request_send(who, &message);
 }
 
 Test(request, an_id_is_claimed_for_one_partition_at_a_time)
@@ -212,15 +212,15 @@ Test(request, a_key_has_a_daily_quota_of_ids)
     payday_work(&payday, GM_DESK_WORKER, 1);
     for (uint64_t id = 1; id <= GM_BROKER_REQUESTS_PER_DAY; id++) {
         desk->now_ms += 100; /* Stay below the rate limit. */
-        cr_assert_eq(bond(0, true, id), GM_OK);
+        cr_assert_eq(bond_request_send(0, true, id), GM_OK);
     }
     gm_desk_restart(desk);
-    cr_assert_eq(bond(0, true, 0), GM_LIMIT);
+    cr_assert_eq(bond_request_send(0, true, 0), GM_LIMIT);
     cr_assert_eq(claim(GM_DESK_WORKER, 0, 1), GM_LIMIT);
-    cr_assert_eq(bond(0, true, 1), GM_OK, "a repetition is still answered");
+    cr_assert_eq(bond_request_send(0, true, 1), GM_OK, "a repetition is still answered");
     cr_assert_eq(claim(GM_DESK_OTHER, 0, 1), GM_OK);
     gm_desk_tick(desk, (uint64_t)24 * 3600 * 1000);
-    cr_assert_eq(bond(0, true, 0), GM_OK);
+    cr_assert_eq(bond_request_send(0, true, 0), GM_OK);
     payday_close(&payday);
 }
 
@@ -264,8 +264,8 @@ Test(request, the_limit_on_credits_does_not_stop_a_debit)
     gm_desk_fini(desk);
 }
 
-static enum gm_status next_expect(void *ctx, const char *file, struct gm_bytes token,
-                                  struct gm_error *err)
+static enum gm_status posting_order_check(void *ctx, const char *file, struct gm_bytes token,
+                                          struct gm_error *err)
 {
     uint64_t *count = ctx;
     struct gm_posting_token posting;
@@ -290,8 +290,9 @@ Test(request, the_operators_account_lists_its_own_entries_once)
     struct gm_message message = {.type = GM_MESSAGE_ACCOUNT_ASK};
     do {
         const struct gm_msg_account page = gm_desk_ask(desk, OPERATOR, &message)->account;
-        cr_assert_eq(gm_token_sequence_read("a page", page.postings, next_expect, &count, NULL),
-                     GM_OK);
+        cr_assert_eq(
+            gm_token_sequence_read("a page", page.postings, posting_order_check, &count, NULL),
+            GM_OK);
         message.account_ask.first = page.next;
     } while (message.account_ask.first != 0);
     cr_assert_eq(count, each);

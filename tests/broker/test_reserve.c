@@ -19,7 +19,7 @@ static const struct gm_reserve_case usual = {
     do {                                                                                           \
         struct gm_reserve_case changed = usual;                                                    \
         changed.field = (value);                                                                   \
-        cr_assert_eq(gm_reserve_ms(&changed), (ms), #field " = " #value);                          \
+        cr_assert_eq(gm_reserve_duration_ms(&changed), (ms), #field " = " #value);                 \
     } while (0)
 
 Test(reserve, only_for_a_buyer_who_is_clearly_behind)
@@ -62,7 +62,7 @@ Test(reserve, a_slot_for_each_shard_and_a_trusted_one)
     EXPECT_MS(slots, 2, 0);
     c.slots = 2;
     c.trusted = true;
-    cr_assert_eq(gm_reserve_ms(&c), 12000);
+    cr_assert_eq(gm_reserve_duration_ms(&c), 12000);
 }
 
 Test(reserve, a_slot_makes_up_for_the_time_that_it_was_held)

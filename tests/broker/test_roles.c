@@ -152,8 +152,8 @@ static bool is_allowed(struct gm_person *person, const struct row *row, struct g
     return true;
 }
 
-static void change(struct gm_person *people, char kind, enum gm_member_action action,
-                   uint64_t roles)
+static void member_change_send(struct gm_person *people, char kind, enum gm_member_action action,
+                               uint64_t roles)
 {
     struct gm_message message = {.type = GM_MESSAGE_MEMBER_SET,
                                  .member_set = {.action = action, .roles = roles}};
@@ -165,7 +165,7 @@ static void change(struct gm_person *people, char kind, enum gm_member_action ac
     gm_reply_fini(&reply);
 }
 
-static void table_check(enum gm_broker_access access)
+static void permissions_table_check(enum gm_broker_access access)
 {
     struct gm_person people[KINDS];
     struct office office;
@@ -176,17 +176,17 @@ static void table_check(enum gm_broker_access access)
     office_open(&office);
     for (size_t i = 0; i < KINDS; i++)
         gm_person_init(&people[i], numbers[i], office.port, &office.key.public_key);
-    change(people, 'w', GM_MEMBER_ADD, GM_ROLE_WORKER);
-    change(people, 'b', GM_MEMBER_ADD, GM_ROLE_BUYER);
+    member_change_send(people, 'w', GM_MEMBER_ADD, GM_ROLE_WORKER);
+    member_change_send(people, 'b', GM_MEMBER_ADD, GM_ROLE_BUYER);
     for (const char *kind = "2xr"; *kind != '\0'; kind++) {
         /* Their sessions are open on both ports before they lose their rights. */
         struct gm_person *person = &people[strchr(kinds, *kind) - kinds];
-        change(people, *kind, GM_MEMBER_ADD, GM_ROLES_ALL);
+        member_change_send(people, *kind, GM_MEMBER_ADD, GM_ROLES_ALL);
         cr_assert(is_allowed(person, row_find(GM_MESSAGE_JOB_LIST), &err));
         cr_assert(is_allowed(person, row_find(GM_MESSAGE_ECHO_ASK), &err));
     }
-    change(people, 'x', GM_MEMBER_BAN, 0);
-    change(people, 'r', GM_MEMBER_REMOVE, 0);
+    member_change_send(people, 'x', GM_MEMBER_BAN, 0);
+    member_change_send(people, 'r', GM_MEMBER_REMOVE, 0);
     for (const struct row *row = table; row < table + sizeof table / sizeof *table; row++) {
         const char *allowed = access == GM_ACCESS_CLOSED ? row->closed : row->open;
         for (size_t i = 0; i < KINDS; i++)
@@ -204,12 +204,12 @@ static void table_check(enum gm_broker_access access)
 
 Test(roles, a_closed_broker_serves_each_key_in_its_roles)
 {
-    table_check(GM_ACCESS_CLOSED);
+    permissions_table_check(GM_ACCESS_CLOSED);
 }
 
 Test(roles, an_open_broker_serves_all_but_the_banned)
 {
-    table_check(GM_ACCESS_OPEN);
+    permissions_table_check(GM_ACCESS_OPEN);
 }
 
 static uint64_t session_add(struct gm_session_table *sessions, uint64_t now_ms, enum gm_rank rank)

@@ -28,7 +28,7 @@ static void worker_join(int who, uint64_t step_s)
     market_establish(&market, who, 1);
 }
 
-static void newcomer_wait(void)
+static void newcomer_lease_ask(void)
 {
     const struct gm_message waits = {.type = GM_MESSAGE_LEASE_ASK,
                                      .lease_ask = {.wait_ms = 60000,
@@ -50,7 +50,7 @@ static void market_begin(uint64_t base_gb)
     worker_join(HOLDER, HOLDER_STEP_S);
     cr_assert(run_begin(&market, HOLDER, &run));
     worker_join(NEWCOMER, 1);
-    newcomer_wait();
+    newcomer_lease_ask();
     for (int step = 0; step < 2; step++) {
         market_wait(&market, HOLDER_STEP_S, (const struct run *const[]){&run, NULL});
         run_commit(&market, &run, 1);
@@ -94,7 +94,7 @@ Test(segment_holders, a_holder_that_keeps_failing_loses_the_job)
         /* Asking for a new segment abandons the previous one. */
         (void)run_begin(&market, HOLDER, &run);
         if (market.story.desk.broker->parked_count == 0 && !newcomer_has_lease())
-            newcomer_wait();
+            newcomer_lease_ask();
     }
     cr_assert(newcomer_has_lease());
 }
@@ -104,11 +104,11 @@ Test(segment_holders, a_holder_that_is_slower_than_its_benchmark_is_stopped)
     market_begin(30);
     run_answer(&market, &run);
     market_wait(&market, 150, (const struct run *const[]){&run, NULL});
-    newcomer_wait();
+    newcomer_lease_ask();
     run_commit(&market, &run, 1);
     cr_assert_not(run.said.finish);
     market_wait(&market, 100, (const struct run *const[]){&run, NULL});
-    newcomer_wait();
+    newcomer_lease_ask();
     run_commit(&market, &run, 1);
     cr_assert(run.said.finish);
 }

@@ -12,7 +12,7 @@
 
 static struct market market;
 
-static void open_with(uint32_t step_count)
+static void job_open_with_steps(uint32_t step_count)
 {
     const struct gm_lab_options options = market_options(step_count);
     market_open(&market, &options, 0);
@@ -41,9 +41,9 @@ static void probation_pass(int who)
     cr_assert_eq(run_verdict(&market, &run), GM_VERDICT_ACCEPTED);
 }
 
-static void whole_job(bool restarts)
+static void whole_job_check(bool restarts)
 {
-    open_with(700);
+    job_open_with_steps(700);
     market.restarts = restarts;
     probation_pass(FIRST);
     cr_assert_geq(run_all(&market, FIRST), 2);
@@ -65,18 +65,18 @@ static void whole_job(bool restarts)
 
 Test(segments, a_job_is_paid_for_its_operations_and_ends_in_the_right_state)
 {
-    whole_job(false);
+    whole_job_check(false);
 }
 
 Test(segments, a_restart_before_every_request_changes_nothing)
 {
-    whole_job(true);
+    whole_job_check(true);
 }
 
 Test(segments, the_next_segment_begins_before_the_state_has_arrived)
 {
     struct run first, next, other;
-    open_with(700);
+    job_open_with_steps(700);
     cr_assert(run_begin(&market, FIRST, &first));
     run_commit(&market, &first, 4);
     cr_assert_eq(first.query_count, 4, "a new key is audited at every step");
@@ -106,7 +106,7 @@ Test(segments, the_next_segment_begins_before_the_state_has_arrived)
 Test(segments, evidence_that_has_passed_may_be_sent_again)
 {
     struct run run;
-    open_with(100);
+    job_open_with_steps(100);
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 1);
     run_answer(&market, &run);
@@ -120,7 +120,7 @@ Test(segments, evidence_that_has_passed_may_be_sent_again)
 Test(segments, there_is_no_way_out_of_a_draw)
 {
     struct run run, again;
-    open_with(700);
+    job_open_with_steps(700);
     probation_pass(FIRST);
     const uint64_t earned = market_earned(&market, FIRST);
     cr_assert(run_begin(&market, FIRST, &run));
@@ -149,7 +149,7 @@ Test(segments, there_is_no_way_out_of_a_draw)
 Test(segments, a_step_whose_nonce_is_known_cannot_be_replaced)
 {
     struct run run, again;
-    open_with(700);
+    job_open_with_steps(700);
     cr_assert(run_begin(&market, FIRST, &run));
     again = run;
     run_commit(&market, &run, 2);
@@ -163,7 +163,7 @@ Test(segments, a_step_whose_nonce_is_known_cannot_be_replaced)
 Test(segments, another_state_than_the_committed_one_is_refused)
 {
     struct run run;
-    open_with(700);
+    job_open_with_steps(700);
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 4);
     run_answer(&market, &run);
@@ -175,7 +175,7 @@ Test(segments, another_state_than_the_committed_one_is_refused)
 Test(segments, a_state_that_nobody_could_load_is_refused)
 {
     struct run run;
-    open_with(700);
+    job_open_with_steps(700);
     /* The uploaded state has nonzero bytes even in its padding, which is invalid. */
     market.story.desk.filling = 1;
     cr_assert(run_begin(&market, FIRST, &run));
@@ -187,7 +187,7 @@ Test(segments, a_state_that_nobody_could_load_is_refused)
 Test(segments, a_proof_bans_the_key_and_its_steps_are_rechecked)
 {
     struct run run;
-    open_with(700);
+    job_open_with_steps(700);
     market.forged[FIRST] = 20;
     probation_pass(FIRST);
     cr_assert(run_begin(&market, FIRST, &run));
@@ -210,7 +210,7 @@ Test(segments, a_proof_bans_the_key_and_its_steps_are_rechecked)
 Test(segments, a_recheck_that_agrees_keeps_what_followed)
 {
     struct run run;
-    open_with(700);
+    job_open_with_steps(700);
     probation_pass(FIRST);
     probation_pass(SECOND);
     cr_assert(run_begin(&market, SECOND, &run));
@@ -228,7 +228,7 @@ Test(segments, a_recheck_that_agrees_keeps_what_followed)
 Test(segments, a_buyer_pays_for_zeros_that_nobody_can_replay)
 {
     struct run run;
-    open_with(700);
+    job_open_with_steps(700);
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 4);
     run_answer(&market, &run);
@@ -245,7 +245,7 @@ Test(segments, a_buyer_pays_for_zeros_that_nobody_can_replay)
 Test(segments, one_audit_of_zeros_costs_no_pay)
 {
     struct run run;
-    open_with(700);
+    job_open_with_steps(700);
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 4);
     run_answer(&market, &run);
@@ -258,7 +258,7 @@ Test(segments, one_audit_of_zeros_costs_no_pay)
 Test(segments, a_cancelled_job_pays_for_the_running_segment)
 {
     struct run run;
-    open_with(700);
+    job_open_with_steps(700);
     probation_pass(FIRST);
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 30);
@@ -275,7 +275,7 @@ Test(segments, a_cancelled_job_pays_for_the_running_segment)
 Test(segments, a_segment_is_as_long_as_the_budget_allows)
 {
     const struct gm_lab_options options = market_options(700);
-    open_with(700);
+    job_open_with_steps(700);
     const uint64_t budget = market_flops(&market, 0, 300);
     market_close();
     market_open(&market, &options, budget);
@@ -292,7 +292,7 @@ Test(segments, a_short_silence_is_borne_and_a_stall_is_not)
     const struct run *const alive[] = {&run, NULL};
     const struct gm_message hello = {
         .type = GM_MESSAGE_HELLO, .hello = {.flops_per_s = 1000000, .profiles = GM_PROFILES_ALL}};
-    open_with(700);
+    job_open_with_steps(700);
     market_ask(&market, FIRST, &hello);
     probation_pass(FIRST);
     cr_assert(run_begin(&market, FIRST, &run));
@@ -316,7 +316,7 @@ Test(segments, the_first_download_is_no_stall)
 {
     struct run run;
     const struct run *const alive[] = {&run, NULL};
-    open_with(700);
+    job_open_with_steps(700);
     cr_assert(run_begin(&market, FIRST, &run));
     market_wait(&market, 900, alive);
     cr_assert(market_explains(&market, "fetching its inputs"));
@@ -328,7 +328,7 @@ Test(segments, the_first_download_is_no_stall)
 Test(segments, a_restarted_worker_does_not_wait_for_its_old_lease)
 {
     struct run run;
-    open_with(700);
+    job_open_with_steps(700);
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 2);
     cr_assert_eq(info().step, 2);
@@ -345,7 +345,7 @@ Test(segments, a_restarted_worker_does_not_wait_for_its_old_lease)
 
 /* ---- claims of NaN, and late keys ---- */
 
-static void nan_claim(int who, uint32_t steps)
+static void nan_result_submit(int who, uint32_t steps)
 {
     struct run run;
     cr_assert(run_begin(&market, who, &run));
@@ -359,24 +359,24 @@ static void nan_claim(int who, uint32_t steps)
 Test(segments, a_drawn_established_key_confirms_a_divergence)
 {
     struct run none;
-    open_with(700);
+    job_open_with_steps(700);
     market_establish(&market, SECOND, 1);
     market_wait(&market, 60, NULL); /* After this wait, the trusted worker counts as gone. */
-    nan_claim(FIRST, 2);
+    nan_result_submit(FIRST, 2);
     cr_assert_not(run_begin(&market, FIRST, &none), "its word counts once");
-    nan_claim(SECOND, 0);
+    nan_result_submit(SECOND, 0);
     market_wait(&market, 5, NULL);
     cr_assert(info().state == GM_JOB_DIVERGED && info().step == 2);
     cr_assert(market_explains(&market, "as the drawn keys agree"));
 }
 
-static void new_keys_claim(void)
+static void new_workers_claim_nan(void)
 {
     static const int keys[] = {FIRST, SECOND, THIRD};
-    open_with(700);
+    job_open_with_steps(700);
     market.restarts = true;
     for (size_t i = 0; i < 3; i++)
-        nan_claim(keys[i], 0);
+        nan_result_submit(keys[i], 0);
     market_wait(&market, 3600, NULL);
     cr_assert_eq(info().state, GM_JOB_RUNNING);
     cr_assert(info().reasons & gm_reason_bit(GM_REASON_NAN_CLAIMED));
@@ -384,7 +384,7 @@ static void new_keys_claim(void)
 
 Test(segments, new_keys_that_claim_nan_only_pause_the_job)
 {
-    new_keys_claim();
+    new_workers_claim_nan();
     market.restarts = false;
     for (struct run run; run_await(&market, FOURTH, &run);)
         run_deliver(&market, &run);
@@ -395,19 +395,19 @@ Test(segments, new_keys_that_claim_nan_only_pause_the_job)
 Test(segments, a_new_key_does_not_stand_back_for_the_established_one_that_claims_nan)
 {
     struct run run;
-    open_with(700);
+    job_open_with_steps(700);
     market_establish(&market, FIRST, 1);
     market_wait(&market, 60, NULL);
-    nan_claim(FIRST, 0);
-    nan_claim(SECOND, 0);
-    nan_claim(THIRD, 0);
+    nan_result_submit(FIRST, 0);
+    nan_result_submit(SECOND, 0);
+    nan_result_submit(THIRD, 0);
     cr_assert_not(run_begin(&market, FIRST, &run));
     cr_assert(run_begin(&market, FOURTH, &run) && run.plan.count == 1);
 }
 
 Test(segments, a_paused_job_returns_its_budget_after_a_week)
 {
-    new_keys_claim();
+    new_workers_claim_nan();
     market_sleep(&market, 7);
     cr_assert(info().state == GM_JOB_DIVERGED && info().left_nano == 0);
     cr_assert(market_explains(&market, "which nobody has confirmed"));
@@ -417,7 +417,7 @@ Test(segments, a_new_key_that_is_late_loses_its_segment_to_an_established_one)
 {
     struct run run, other;
     uint64_t seconds = 0;
-    open_with(700);
+    job_open_with_steps(700);
     market_establish(&market, SECOND, 1);
     cr_assert(run_begin(&market, FIRST, &run));
     for (; !run_begin(&market, SECOND, &other); seconds += 5)
@@ -438,7 +438,7 @@ static const struct gm_message *work_ask(int who, uint64_t memory_bytes, uint64_
     return market_ask(&market, who, &ask);
 }
 
-static void auto_open(enum gm_profile profile)
+static void auto_segments_market_open(enum gm_profile profile)
 {
     struct gm_lab_options options = market_options(700);
     const struct gm_message hello = {
@@ -452,7 +452,7 @@ static void auto_open(enum gm_profile profile)
 }
 
 /* Runs one step in shards, whose upload takes `upload_ms`. Returns false if it gets a segment. */
-static bool shard_step(uint64_t upload_ms, uint64_t segment_bytes)
+static bool sharded_step_run(uint64_t upload_ms, uint64_t segment_bytes)
 {
     struct story *story = &market.story;
     const struct gm_message *reply = work_ask(FIRST, 1 << 30, segment_bytes);
@@ -475,15 +475,15 @@ static bool shard_step(uint64_t upload_ms, uint64_t segment_bytes)
 
 Test(segments, a_fast_link_keeps_shards_and_a_slow_one_does_not)
 {
-    auto_open(GM_PROFILE_EXACT);
+    auto_segments_market_open(GM_PROFILE_EXACT);
     for (int i = 0; i < 9; i++)
-        cr_assert(shard_step(i % 5 == 0 ? 400 : 20, 1 << 30));
+        cr_assert(sharded_step_run(i % 5 == 0 ? 400 : 20, 1 << 30));
     cr_assert(
         market_explains(&market, "in shards, because segments would not save both 30 s and half"));
     cr_assert(market_explains(&market, "with 691 of 700 steps left"));
-    cr_assert(shard_step(5000, 1 << 30));
-    const bool second = shard_step(5000, 1 << 30);
-    cr_assert(!second || !shard_step(5000, 1 << 30));
+    cr_assert(sharded_step_run(5000, 1 << 30));
+    const bool second = sharded_step_run(5000, 1 << 30);
+    cr_assert(!second || !sharded_step_run(5000, 1 << 30));
     cr_assert(market_explains(&market, "it runs in segments, because shards would be slower"));
 }
 
@@ -497,7 +497,7 @@ Test(segments, a_trusted_worker_saves_a_slow_link_the_upload_after_the_last_step
                                              .profiles = GM_PROFILES_ALL,
                                              .segment_bytes = 1 << 30}};
     struct run run, last;
-    open_with(5);
+    job_open_with_steps(5);
     market_ask(&market, HOUSE, &hello);
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 4);
@@ -516,9 +516,9 @@ Test(segments, a_trusted_worker_saves_a_slow_link_the_upload_after_the_last_step
 Test(segments, older_workers_get_shards_and_the_buyer_is_warned)
 {
     uint8_t job[GM_ID_BYTES];
-    auto_open(GM_PROFILE_EXACT);
+    auto_segments_market_open(GM_PROFILE_EXACT);
     for (int i = 0; i < 9; i++)
-        cr_assert(shard_step(5000, 0));
+        cr_assert(sharded_step_run(5000, 0));
     cr_assert(market_explains(&market, "no connected worker can run its segments"));
     gm_desk_submit(&market.story.desk, &market.story.lab, job);
     cr_assert_gt(market.story.desk.out.replies[0].message.submitted.warning.size_bytes, 0);
@@ -527,7 +527,7 @@ Test(segments, older_workers_get_shards_and_the_buyer_is_warned)
 Test(segments, a_worker_is_told_what_it_lacks)
 {
     struct run run;
-    open_with(700);
+    job_open_with_steps(700);
     cr_assert(run_begin(&market, FIRST, &run));
     work_ask(SECOND, 1 << 30, 0);
     cr_assert(market_explains_key(&market, SECOND, "this worker offers none"));
@@ -542,15 +542,15 @@ Test(segments, a_worker_is_told_what_it_lacks)
 
 Test(segments, fast_jobs_stay_on_shards)
 {
-    auto_open(GM_PROFILE_FAST);
+    auto_segments_market_open(GM_PROFILE_FAST);
     for (int i = 0; i < 5; i++)
-        cr_assert(shard_step(5000, 1 << 30));
+        cr_assert(sharded_step_run(5000, 1 << 30));
     cr_assert(market_explains(&market, "segments need an exact profile"));
 }
 
 Test(segments, a_small_trusted_worker_cannot_replay_shards)
 {
-    auto_open(GM_PROFILE_EXACT);
+    auto_segments_market_open(GM_PROFILE_EXACT);
     cr_assert_eq(work_ask(HOUSE, 16, 0)->type, GM_MESSAGE_LEASE_NONE);
     cr_assert_eq(work_ask(FIRST, 1 << 30, 1 << 30)->lease.segment, 1);
     cr_assert(market_explains(&market, "no trusted worker has the memory"));
@@ -559,7 +559,7 @@ Test(segments, a_small_trusted_worker_cannot_replay_shards)
 Test(segments, a_shard_under_way_is_paid_before_the_job_changes_to_segments)
 {
     struct story *story = &market.story;
-    auto_open(GM_PROFILE_EXACT);
+    auto_segments_market_open(GM_PROFILE_EXACT);
     story_begin(story, FIRST, 1);
     cr_assert_eq(work_ask(HOUSE, 16, 0)->type, GM_MESSAGE_LEASE_NONE);
     cr_assert_eq(work_ask(SECOND, 1 << 30, 1 << 30)->type, GM_MESSAGE_LEASE_NONE);
@@ -573,7 +573,7 @@ Test(segments, a_shard_under_way_is_paid_before_the_job_changes_to_segments)
 
 Test(segments, a_trusted_worker_must_also_fit_the_update)
 {
-    auto_open(GM_PROFILE_EXACT);
+    auto_segments_market_open(GM_PROFILE_EXACT);
     const struct gm_broker_job *job = market_job(&market);
     const uint64_t bytes = job->sizes.memory[GM_TASK_GRADIENT].plain_bytes;
     cr_assert_gt(job->sizes.memory[GM_TASK_UPDATE].plain_bytes, bytes);
@@ -588,7 +588,7 @@ Test(segments, a_trusted_worker_hands_the_job_back_to_a_provider)
     const struct gm_message hello = {.type = GM_MESSAGE_HELLO,
                                      .hello = {.flops_per_s = 100000, .profiles = GM_PROFILES_ALL}};
     struct run run, next;
-    open_with(100000);
+    job_open_with_steps(100000);
     cr_assert(run_begin(&market, HOUSE, &run));
     market_ask(&market, FIRST, &hello);
     cr_assert_not(run_begin(&market, FIRST, &next));

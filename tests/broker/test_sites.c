@@ -46,7 +46,7 @@ static void scene_close(struct scene *s)
 }
 
 /* Asks for work as a site that has the datasets `sets`, and returns the shard leased, or NONE. */
-static int shard_for(struct scene *s, int who, const struct gm_hash *sets, size_t count)
+static int site_shard_lease(struct scene *s, int who, const struct gm_hash *sets, size_t count)
 {
     struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK};
     ask.lease_ask.request[0] = ++s->request;
@@ -92,15 +92,15 @@ Test(sites, no_round_begins_without_enough_sites_however_long_it_takes)
     for (int minute = 0; minute < 3; minute++) {
         gm_desk_tick(&s.desk, 60000);
         sites_connect(&s, quorum - 1);
-        cr_assert_eq(shard_for(&s, GM_DESK_WORKER, sets, 1), NONE);
-        cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), NONE, "nobody stands in");
+        cr_assert_eq(site_shard_lease(&s, GM_DESK_WORKER, sets, 1), NONE);
+        cr_assert_eq(site_shard_lease(&s, GM_DESK_HOUSE, NULL, 0), NONE, "nobody stands in");
     }
     char absent[64];
     (void)snprintf(absent, sizeof absent, "data.sets: %u, %u,", quorum, quorum + 1);
     cr_assert(status_has(&s, absent));
     sites_connect(&s, quorum);
-    cr_assert_eq(shard_for(&s, GM_DESK_WORKER, sets, 1), 0);
-    cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), NONE, "the wait is not lateness");
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_WORKER, sets, 1), 0);
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_HOUSE, NULL, 0), NONE, "the wait is not lateness");
     cr_assert_not(status_has(&s, "absent"));
     scene_close(&s);
 }
@@ -114,18 +114,18 @@ Test(sites, each_gets_the_task_about_its_data_and_no_other)
     scene_open(&s);
     sites_connect(&s, SITES);
     const struct gm_hash *sets = s.lab.recipe.sites;
-    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, NULL, 0), NONE);
-    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, strange, 2), NONE);
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_OTHER, NULL, 0), NONE);
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_OTHER, strange, 2), NONE);
     for (int i = SITES - 1; i >= 2; i--) {
         if (i == SITES / 2)
             gm_desk_restart(&s.desk);
-        cr_assert_eq(shard_for(&s, GM_DESK_WORKER, &sets[i], 1), i);
-        cr_assert_eq(shard_for(&s, GM_DESK_OTHER, &sets[i], 1), NONE);
+        cr_assert_eq(site_shard_lease(&s, GM_DESK_WORKER, &sets[i], 1), i);
+        cr_assert_eq(site_shard_lease(&s, GM_DESK_OTHER, &sets[i], 1), NONE);
     }
     const struct gm_hash several[] = {strange[0], sets[0], sets[7], sets[1]};
-    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, several, 4), 0);
-    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, several, 4), 1);
-    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, several, 4), NONE);
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_OTHER, several, 4), 0);
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_OTHER, several, 4), 1);
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_OTHER, several, 4), NONE);
     scene_close(&s);
 }
 
@@ -172,10 +172,10 @@ Test(sites, the_house_stands_in_after_half_a_minute_and_nobody_else_does)
         gm_desk_tick(&s.desk, 1000);
         sites_connect(&s, SITES);
     }
-    cr_assert_eq(shard_for(&s, GM_DESK_WORKER, s.lab.recipe.sites, 1), 0);
-    cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), NONE);
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_WORKER, s.lab.recipe.sites, 1), 0);
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_HOUSE, NULL, 0), NONE);
     gm_desk_tick(&s.desk, 1000);
-    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, NULL, 0), NONE);
-    cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), 1);
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_OTHER, NULL, 0), NONE);
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_HOUSE, NULL, 0), 1);
     scene_close(&s);
 }

@@ -14,7 +14,7 @@ static uint64_t workers_known(struct gm_desk *desk, int who)
     return gm_desk_ask(desk, who, &ask)->broker_info.known;
 }
 
-static const struct gm_message *worker_after(struct gm_desk *desk, int who, const uint8_t *key)
+static const struct gm_message *next_worker_ask(struct gm_desk *desk, int who, const uint8_t *key)
 {
     struct gm_message ask = {.type = GM_MESSAGE_WORKER_ASK};
     memcpy(ask.worker_ask.after, key, GM_KEY_BYTES);
@@ -35,7 +35,7 @@ Test(status, the_brokers_own_key_is_told_of_every_job_and_worker)
     cr_assert_eq(gm_desk_ask(desk, OPERATOR, &list)->job_listed.jobs.size_bytes, GM_ID_BYTES);
     cr_assert_eq(workers_known(desk, OPERATOR), 3);
     for (int i = 0; i < 3; i++) {
-        const struct gm_msg_worker_info info = worker_after(desk, OPERATOR, key)->worker_info;
+        const struct gm_msg_worker_info info = next_worker_ask(desk, OPERATOR, key)->worker_info;
         cr_assert_gt(memcmp(info.key, key, GM_KEY_BYTES), 0);
         memcpy(key, info.key, GM_KEY_BYTES);
         const bool other = memcmp(key, desk->keys[GM_DESK_OTHER].public_key.bytes, 32) == 0;
@@ -49,11 +49,11 @@ Test(status, the_brokers_own_key_is_told_of_every_job_and_worker)
     }
     cr_assert_eq(seen, 2);
     static const uint8_t none[GM_KEY_BYTES];
-    cr_assert_arr_eq(worker_after(desk, OPERATOR, key)->worker_info.key, none, GM_KEY_BYTES);
+    cr_assert_arr_eq(next_worker_ask(desk, OPERATOR, key)->worker_info.key, none, GM_KEY_BYTES);
 
     for (int who = GM_DESK_HOUSE; who <= GM_DESK_REQUESTER; who++) {
         cr_assert_eq(workers_known(desk, who), 0);
-        story_expect_error(worker_after(desk, who, none), GM_REFUSED);
+        story_expect_error(next_worker_ask(desk, who, none), GM_REFUSED);
     }
     story_fini(&story);
 }

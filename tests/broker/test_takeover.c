@@ -25,7 +25,7 @@ static void hello(int who, uint64_t flops_per_s)
     cr_assert_eq(market_ask(&market, who, &message)->type, GM_MESSAGE_HELLO_OK);
 }
 
-static void open_with(enum gm_segments_policy segments)
+static void job_open_with_policy(enum gm_segments_policy segments)
 {
     struct gm_lab_options options = market_options(1000);
     options.shard_count = 1;
@@ -42,7 +42,7 @@ static bool gets_shard(int who)
 Test(takeover, a_stranger_that_comes_and_goes_costs_a_job_one_step)
 {
     struct run run;
-    open_with(GM_SEGMENTS_AUTO);
+    job_open_with_policy(GM_SEGMENTS_AUTO);
     for (int visit = 0; visit < 2; visit++) {
         hello(HOUSE, SLOW);
         for (int i = 0; !gets_shard(HOUSE); i++) {
@@ -59,7 +59,7 @@ Test(takeover, a_stranger_that_comes_and_goes_costs_a_job_one_step)
 Test(takeover, a_recheck_that_waited_for_the_step_begins_when_the_step_is_given_up)
 {
     struct run run;
-    open_with(GM_SEGMENTS_ALWAYS);
+    job_open_with_policy(GM_SEGMENTS_ALWAYS);
     cr_assert(run_begin(&market, SECOND, &run));
     run_deliver(&market, &run);
     hello(HOUSE, SLOW);
@@ -77,7 +77,7 @@ Test(takeover, a_recheck_that_waited_for_the_step_begins_when_the_step_is_given_
 
 Test(takeover, only_a_key_whose_results_need_no_replay_takes_a_shard_over)
 {
-    open_with(GM_SEGMENTS_NEVER);
+    job_open_with_policy(GM_SEGMENTS_NEVER);
     hello(HOUSE, SLOW);
     hello(FIRST, FAST);
     cr_assert(gets_shard(HOUSE));
@@ -100,7 +100,7 @@ static void members_admit(void)
     }
 }
 
-static bool new_card_displaces(enum gm_broker_access access)
+static bool new_gpu_displaces_slow_one(enum gm_broker_access access)
 {
     const struct gm_message waits = {.type = GM_MESSAGE_LEASE_ASK,
                                      .lease_ask = {.wait_ms = 60000,
@@ -108,7 +108,7 @@ static bool new_card_displaces(enum gm_broker_access access)
                                                    .segment_bytes = 1 << 30,
                                                    .profiles = GM_PROFILES_ALL}};
     struct run slow;
-    open_with(GM_SEGMENTS_ALWAYS);
+    job_open_with_policy(GM_SEGMENTS_ALWAYS);
     members_admit();
     desk->config.access = access;
     gm_desk_restart(desk);
@@ -123,10 +123,10 @@ static bool new_card_displaces(enum gm_broker_access access)
 
 Test(takeover, a_new_member_displaces_a_slow_one)
 {
-    cr_assert(new_card_displaces(GM_ACCESS_CLOSED));
+    cr_assert(new_gpu_displaces_slow_one(GM_ACCESS_CLOSED));
 }
 
 Test(takeover, a_new_stranger_displaces_nobody)
 {
-    cr_assert_not(new_card_displaces(GM_ACCESS_OPEN));
+    cr_assert_not(new_gpu_displaces_slow_one(GM_ACCESS_OPEN));
 }

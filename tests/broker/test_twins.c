@@ -22,17 +22,17 @@ static void market_close(void)
 
 TestSuite(twins, .fini = market_close);
 
-static struct gm_msg_job_info info(void)
+static struct gm_msg_job_info job_info(void)
 {
     return gm_desk_job(&market.story.desk, market.story.job);
 }
 
-static uint64_t pay(uint32_t steps)
+static uint64_t pay_flops(uint32_t steps)
 {
     return market_flops(&market, 0, steps);
 }
 
-static bool is_second(int who)
+static bool is_twin_worker(int who)
 {
     return gm_key_public_equal(&market_job(&market)->segments.second.key,
                                &market.story.desk.keys[who].public_key);
@@ -40,7 +40,7 @@ static bool is_second(int who)
 
 /* Opens the job, gives worker FIRST its lease, and makes SECOND eligible to be drawn as the
    twin. */
-static void first_begin(void)
+static void first_worker_begin(void)
 {
     struct gm_lab_options options = market_options(STEPS);
     options.replicate_ppm = GM_PPM;
@@ -57,55 +57,56 @@ static void twin_begin(int who, struct run *run)
     cr_assert_eq(run->plan.audit_ppm, 0);
 }
 
-static void both_begin(void)
+static void first_and_twin_begin(void)
 {
     market_waiting = SECOND;
-    first_begin();
+    first_worker_begin();
     twin_begin(SECOND, &twin);
 }
 
-static void expect_right_end(int a, int b)
+static void expect_job_ends_correctly(int a, int b)
 {
     for (int i = 0; i < 8; i++) {
         run_all(&market, a);
         run_all(&market, b);
         market_wait(&market, 5, NULL);
     }
-    cr_assert(info().state == GM_JOB_DONE && market_is_right(&market));
-    cr_assert(info().single_steps == 0 && info().doubtful_steps == 0);
+    cr_assert(job_info().state == GM_JOB_DONE && market_is_right(&market));
+    cr_assert(job_info().single_steps == 0 && job_info().doubtful_steps == 0);
 }
 
 Test(twins, both_run_at_once_and_the_second_uploads_nothing)
 {
-    both_begin();
+    first_and_twin_begin();
     run_commit(&market, &twin, LONG);
     cr_assert_eq(twin.query_count, 0);
-    cr_assert_eq(info().step, 0, "a twin's steps are no progress");
+    cr_assert_eq(job_info().step, 0, "a twin's steps are no progress");
     run_attest(&market, &twin, false);
     run_upload(&market, &twin);
     cr_assert_eq(market_earned(&market, SECOND), 0, "not before they are compared");
     run_deliver(&market, &first);
-    cr_assert_eq(market_earned(&market, FIRST), pay(LONG));
-    cr_assert_eq(market_earned(&market, SECOND), pay(LONG));
-    expect_right_end(FIRST, SECOND);
-    cr_assert_eq(market_earned(&market, FIRST) + market_earned(&market, SECOND), 2 * pay(STEPS));
-    cr_assert(info().second == GM_SECOND_WEIGHTED && info().left_nano == 0);
+    cr_assert_eq(market_earned(&market, FIRST), pay_flops(LONG));
+    cr_assert_eq(market_earned(&market, SECOND), pay_flops(LONG));
+    expect_job_ends_correctly(FIRST, SECOND);
+    cr_assert_eq(market_earned(&market, FIRST) + market_earned(&market, SECOND),
+                 2 * pay_flops(STEPS));
+    cr_assert(job_info().second == GM_SECOND_WEIGHTED && job_info().left_nano == 0);
 }
 
 Test(twins, a_restart_before_every_request_keeps_the_second_key)
 {
-    both_begin();
+    first_and_twin_begin();
     market.restarts = true;
     run_deliver(&market, &first);
-    cr_assert_eq(info().single_steps, LONG);
+    cr_assert_eq(job_info().single_steps, LONG);
     run_deliver(&market, &twin);
-    cr_assert(is_second(SECOND) && info().single_steps == 0);
-    expect_right_end(FIRST, SECOND);
+    cr_assert(is_twin_worker(SECOND) && job_info().single_steps == 0);
+    expect_job_ends_correctly(FIRST, SECOND);
 }
 
 Test(twins, a_difference_stops_both_and_is_decided_while_they_are_there)
 {
-    both_begin();
+    first_and_twin_begin();
     market.forged[FIRST] = FORGED;
     run_commit(&market, &first, FORGED + 2);
     run_answer(&market, &first);
@@ -123,12 +124,12 @@ Test(twins, a_difference_stops_both_and_is_decided_while_they_are_there)
     sides_decide(&market, &first, &twin, GM_QUERY_TRACE);
     cr_assert(story_standing(&market.story, FIRST).banned);
     cr_assert_eq(market_earned(&market, FIRST), 0);
-    expect_right_end(THIRD, SECOND);
+    expect_job_ends_correctly(THIRD, SECOND);
 }
 
 Test(twins, an_idle_accomplice_gets_nothing_while_the_drawn_key_is_busy)
 {
-    both_begin();
+    first_and_twin_begin();
     run_deliver(&market, &first);
     cr_assert(run_begin(&market, FIRST, &first));
     run_deliver(&market, &first);
@@ -137,7 +138,7 @@ Test(twins, an_idle_accomplice_gets_nothing_while_the_drawn_key_is_busy)
         market_wait(&market, 100, (const struct run *const[]){&twin, NULL});
         run_commit(&market, &twin, 1);
     }
-    cr_assert(is_second(SECOND) && info().state == GM_JOB_RUNNING);
+    cr_assert(is_twin_worker(SECOND) && job_info().state == GM_JOB_RUNNING);
     cr_assert_eq(market_earned(&market, FIRST), 0);
 }
 
@@ -156,13 +157,13 @@ Test(twins, a_key_that_has_just_left_is_not_drawn)
     cr_assert(run_begin(&market, FIRST, &first));
     run_deliver(&market, &first);
     market_wait(&market, 2, NULL);
-    cr_assert_not(is_second(SECOND));
+    cr_assert_not(is_twin_worker(SECOND));
 }
 
 Test(twins, a_twin_that_dies_is_replaced_after_the_deadline)
 {
     uint64_t seconds = 0;
-    both_begin();
+    first_and_twin_begin();
     run_commit(&market, &twin, 5);
     run_deliver(&market, &first);
     for (; !run_begin(&market, THIRD, &other) || other.plan.purpose == GM_SEGMENT_TRAIN;
@@ -174,10 +175,10 @@ Test(twins, a_twin_that_dies_is_replaced_after_the_deadline)
     }
     cr_assert_geq(seconds, 600);
     cr_assert(other.plan.first == 0 && other.plan.count == LONG);
-    cr_assert_eq(info().second, GM_SECOND_EVEN, "the report says that it had no weight");
+    cr_assert_eq(job_info().second, GM_SECOND_EVEN, "the report says that it had no weight");
     run_deliver(&market, &other);
     cr_assert_eq(market_earned(&market, SECOND), 0);
-    expect_right_end(FIRST, THIRD);
+    expect_job_ends_correctly(FIRST, THIRD);
 }
 
 static void twin_stop(uint32_t steps)
@@ -189,22 +190,23 @@ static void twin_stop(uint32_t steps)
 
 Test(twins, a_twin_that_stops_is_paid_and_the_next_run_begins_from_its_state)
 {
-    both_begin();
+    first_and_twin_begin();
     twin_stop(6);
     cr_assert_eq(market_earned(&market, SECOND), 0, "not before its state is compared");
     run_deliver(&market, &first);
-    cr_assert(market_earned(&market, SECOND) == pay(6) && info().confirmed_steps == 6);
+    cr_assert(market_earned(&market, SECOND) == pay_flops(6) && job_info().confirmed_steps == 6);
     gm_desk_restart(&market.story.desk);
     twin_begin(SECOND, &twin);
     cr_assert(twin.plan.first == 6 && twin.plan.count == LONG - 6);
     twin_stop(5);
-    expect_right_end(FIRST, SECOND);
-    cr_assert_eq(market_earned(&market, FIRST) + market_earned(&market, SECOND), 2 * pay(STEPS));
+    expect_job_ends_correctly(FIRST, SECOND);
+    cr_assert_eq(market_earned(&market, FIRST) + market_earned(&market, SECOND),
+                 2 * pay_flops(STEPS));
 }
 
 Test(twins, a_twin_that_stops_without_uploading_is_not_paid)
 {
-    both_begin();
+    first_and_twin_begin();
     run_deliver(&market, &first);
     run_commit(&market, &twin, 6);
     run_attest(&market, &twin, false);
@@ -216,7 +218,7 @@ Test(twins, a_twin_that_stops_without_uploading_is_not_paid)
 
 Test(twins, an_older_twin_that_stops_is_replaced_from_the_start)
 {
-    both_begin();
+    first_and_twin_begin();
     run_deliver(&market, &first);
     market.story.desk.features = GM_FEATURE_EVIDENCE - 1;
     twin_stop(6);
@@ -227,7 +229,7 @@ Test(twins, an_older_twin_that_stops_is_replaced_from_the_start)
 
 Test(twins, a_forgery_after_a_twins_state_is_disputed_from_there)
 {
-    both_begin();
+    first_and_twin_begin();
     market.forged[FIRST] = FORGED;
     run_deliver(&market, &first);
     twin_stop(FORGED - 1);
@@ -237,34 +239,34 @@ Test(twins, a_forgery_after_a_twins_state_is_disputed_from_there)
     side_begin(&market, SECOND, &twin);
     cr_assert(first.plan.first == FORGED - 1 && first.plan.count == 2);
     sides_decide(&market, &first, &twin, GM_QUERY_TRACE);
-    expect_right_end(THIRD, SECOND);
+    expect_job_ends_correctly(THIRD, SECOND);
 }
 
 Test(twins, a_second_key_that_the_operator_bans_is_replaced_at_once)
 {
-    both_begin();
+    first_and_twin_begin();
     run_deliver(&market, &first);
     market_ban(&market, SECOND);
-    expect_right_end(FIRST, THIRD);
+    expect_job_ends_correctly(FIRST, THIRD);
 }
 
 Test(twins, the_twin_of_a_worker_that_dies_is_compared_with_the_next_one)
 {
-    both_begin();
+    first_and_twin_begin();
     run_commit(&market, &first, 5);
     run_deliver(&market, &twin);
     market_wait(&market, 2000, NULL);
     cr_assert_eq(run_verdict(&market, &first), GM_VERDICT_VOID);
     cr_assert_not(run_begin(&market, SECOND, &other), "a key is not its own twin");
-    expect_right_end(THIRD, SECOND);
-    cr_assert_eq(market_earned(&market, SECOND), pay(STEPS), "no step twice");
+    expect_job_ends_correctly(THIRD, SECOND);
+    cr_assert_eq(market_earned(&market, SECOND), pay_flops(STEPS), "no step twice");
 }
 
 /* The first worker happens to be the key drawn to check this job, so the next key in the draw
    becomes the twin. */
 Test(twins, a_twin_serves_the_segments_that_follow_one_which_ended_early)
 {
-    first_begin();
+    first_worker_begin();
     market_wait(&market, 40, (const struct run *const[]){&first, NULL});
     twin_begin(SECOND, &twin);
     run_deliver(&market, &twin);
@@ -272,50 +274,51 @@ Test(twins, a_twin_serves_the_segments_that_follow_one_which_ended_early)
     first.said.finish = 1;
     first.plan.count = 5;
     run_deliver(&market, &first);
-    expect_right_end(FIRST, SECOND);
-    cr_assert(is_second(FIRST));
-    cr_assert_eq(market_earned(&market, SECOND), pay(STEPS));
+    expect_job_ends_correctly(FIRST, SECOND);
+    cr_assert(is_twin_worker(FIRST));
+    cr_assert_eq(market_earned(&market, SECOND), pay_flops(STEPS));
 }
 
 /* This twin was drawn only because the key chosen to check the job was itself the first worker. */
 Test(twins, a_lost_first_worker_costs_the_buyer_at_most_its_twin)
 {
-    first_begin();
-    const uint64_t before_nano = info().cost_nano;
+    first_worker_begin();
+    const uint64_t before_nano = job_info().cost_nano;
     market_wait(&market, 40, (const struct run *const[]){&first, NULL});
     twin_begin(SECOND, &twin);
     run_deliver(&market, &twin);
     market_restore(&market);
     market_establish(&market, THIRD, 0);
-    expect_right_end(THIRD, FIRST);
-    cr_assert_eq(market_earned(&market, SECOND), pay(LONG));
-    cr_assert_eq(info().cost_nano - before_nano, 2 * pay(STEPS) + pay(LONG));
+    expect_job_ends_correctly(THIRD, FIRST);
+    cr_assert_eq(market_earned(&market, SECOND), pay_flops(LONG));
+    cr_assert_eq(job_info().cost_nano - before_nano, 2 * pay_flops(STEPS) + pay_flops(LONG));
 }
 
 Test(twins, a_twin_that_lies_in_its_first_step_costs_the_buyer_one_segment_and_a_rerun)
 {
-    both_begin();
-    const uint64_t before_nano = info().cost_nano;
+    first_and_twin_begin();
+    const uint64_t before_nano = job_info().cost_nano;
     market.forged[SECOND] = 0;
     run_deliver(&market, &first);
     twin_stop(1);
     side_begin(&market, FIRST, &first);
     side_begin(&market, SECOND, &twin);
     sides_decide(&market, &twin, &first, GM_QUERY_TRACE);
-    expect_right_end(FIRST, THIRD);
-    cr_assert_leq(info().cost_nano - before_nano, 2 * pay(STEPS) + pay(LONG) + pay(1));
+    expect_job_ends_correctly(FIRST, THIRD);
+    cr_assert_leq(job_info().cost_nano - before_nano,
+                  2 * pay_flops(STEPS) + pay_flops(LONG) + pay_flops(1));
 }
 
 Test(twins, a_job_that_ends_early_pays_one_twin_on_its_word)
 {
-    both_begin();
-    const uint64_t before_nano = info().cost_nano;
+    first_and_twin_begin();
+    const uint64_t before_nano = job_info().cost_nano;
     market.forged[SECOND] = 0;
     run_deliver(&market, &twin);
     market_wait(&market, 2000, NULL);
     cr_assert_not(run_begin(&market, SECOND, &other));
     market_cancel(&market);
-    cr_assert_eq(info().cost_nano - before_nano, pay(LONG));
+    cr_assert_eq(job_info().cost_nano - before_nano, pay_flops(LONG));
 }
 
 Test(twins, a_fast_twin_that_waits_for_work_does_not_hold_up_its_first_worker)
@@ -328,7 +331,7 @@ Test(twins, a_fast_twin_that_waits_for_work_does_not_hold_up_its_first_worker)
                                                  .segment_bytes = 1 << 30,
                                                  .profiles = GM_PROFILES_ALL,
                                                  .wait_ms = 20000}};
-    both_begin();
+    first_and_twin_begin();
     cr_assert_eq(market_ask(&market, FIRST, &hello)->type, GM_MESSAGE_HELLO_OK);
     run_deliver(&market, &twin);
     hello.hello.flops_per_s = 1000000000;
@@ -343,7 +346,7 @@ Test(twins, a_fast_twin_that_waits_for_work_does_not_hold_up_its_first_worker)
 
 Test(twins, steps_that_a_cancelled_twin_has_confirmed_are_not_reported_as_single)
 {
-    both_begin();
+    first_and_twin_begin();
     run_commit(&market, &twin, 6);
     run_commit(&market, &first, 9);
     market_cancel(&market);
@@ -352,31 +355,31 @@ Test(twins, steps_that_a_cancelled_twin_has_confirmed_are_not_reported_as_single
     market_wait(&market, 1, NULL);
     run_commit(&market, &first, 0);
     run_deliver(&market, &first);
-    cr_assert(info().step == 9 && info().single_steps == 3);
+    cr_assert(job_info().step == 9 && job_info().single_steps == 3);
     const struct gm_msg_job_audit report = market_report(&market);
     cr_assert(report.segment_replayed == 6 && report.segment_unreplayed == 3);
 }
 
 Test(twins, a_twin_that_has_lost_a_dispute_gets_no_other_run_of_the_job)
 {
-    both_begin();
+    first_and_twin_begin();
     market.forged[SECOND] = FORGED;
     run_deliver(&market, &first);
     run_deliver(&market, &twin);
     market.forged[SECOND] = NO_STEP;
     cr_assert(run_begin(&market, SECOND, &twin));
     run_commit(&market, &twin, LONG);
-    cr_assert_eq(info().disputes, 0);
+    cr_assert_eq(job_info().disputes, 0);
     market_establish(&market, THIRD, 0);
     run_all(&market, THIRD);
-    cr_assert_gt(info().single_steps, 0);
+    cr_assert_gt(job_info().single_steps, 0);
     cr_assert_not(run_begin(&market, SECOND, &twin));
-    expect_right_end(FIRST, THIRD);
+    expect_job_ends_correctly(FIRST, THIRD);
 }
 
 Test(twins, a_first_worker_that_differs_and_vanishes_does_not_unseat_the_second_key)
 {
-    both_begin();
+    first_and_twin_begin();
     market_establish(&market, THIRD, 1);
     market.forged[FIRST] = 1;
     run_commit(&market, &first, 2);
@@ -389,13 +392,13 @@ Test(twins, a_first_worker_that_differs_and_vanishes_does_not_unseat_the_second_
     run_deliver(&market, &twin);
     run_deliver(&market, &other);
     market_wait(&market, 2, NULL);
-    cr_assert(is_second(SECOND));
-    expect_right_end(THIRD, SECOND);
+    cr_assert(is_twin_worker(SECOND));
+    expect_job_ends_correctly(THIRD, SECOND);
 }
 
 Test(twins, the_winner_is_paid_although_an_accomplice_has_repeated_the_forgery)
 {
-    both_begin();
+    first_and_twin_begin();
     market_establish(&market, THIRD, 0);
     market.collude = true;
     market.forged[FIRST] = market.forged[THIRD] = FORGED;
@@ -409,13 +412,13 @@ Test(twins, the_winner_is_paid_although_an_accomplice_has_repeated_the_forgery)
     market_wait(&market, 130, (const struct run *const[]){&twin, NULL});
     side_end(&market, &twin);
     market_sleep(&market, 8);
-    cr_assert(info().disputes == 0 && info().doubtful_steps == LONG);
-    cr_assert_geq(market_earned(&market, SECOND), pay(LONG));
+    cr_assert(job_info().disputes == 0 && job_info().doubtful_steps == LONG);
+    cr_assert_geq(market_earned(&market, SECOND), pay_flops(LONG));
 }
 
 Test(twins, a_twin_that_invents_steps_beyond_a_divergence_is_not_paid)
 {
-    both_begin();
+    first_and_twin_begin();
     run_deliver(&market, &twin);
     run_commit(&market, &first, 3);
     run_answer(&market, &first);
@@ -428,25 +431,25 @@ Test(twins, a_twin_that_invents_steps_beyond_a_divergence_is_not_paid)
     run_attest(&market, &other, true);
     run_upload(&market, &other);
     market_wait(&market, 5, NULL);
-    cr_assert_eq(info().state, GM_JOB_DIVERGED, "the twin has left");
+    cr_assert_eq(job_info().state, GM_JOB_DIVERGED, "the twin has left");
     cr_assert_eq(market_earned(&market, SECOND), 0);
 }
 
 Test(twins, a_twin_that_invents_its_roots_earns_nothing_when_the_first_worker_leaves)
 {
-    both_begin();
+    first_and_twin_begin();
     market.forged[SECOND] = 0;
     run_deliver(&market, &twin);
     market_wait(&market, 2000, NULL);
     cr_assert(run_begin(&market, THIRD, &other));
     run_deliver(&market, &other);
-    cr_assert_eq(info().disputes, 1);
+    cr_assert_eq(job_info().disputes, 1);
     cr_assert_eq(market_earned(&market, SECOND), 0);
 }
 
 Test(twins, an_older_worker_replays_with_audits_once_the_state_has_arrived)
 {
-    first_begin();
+    first_worker_begin();
     market.story.desk.features = GM_FEATURE_TWINS - 1;
     cr_assert_not(run_begin(&market, SECOND, &other));
     run_deliver(&market, &first);
@@ -454,12 +457,12 @@ Test(twins, an_older_worker_replays_with_audits_once_the_state_has_arrived)
     cr_assert(other.plan.purpose == GM_SEGMENT_REPLAY && !other.plan.untraced);
     cr_assert_gt(other.plan.audit_ppm, 0);
     run_deliver(&market, &other);
-    expect_right_end(FIRST, SECOND);
+    expect_job_ends_correctly(FIRST, SECOND);
 }
 
 Test(twins, a_cancelled_job_pays_both_for_the_steps_that_they_share)
 {
-    both_begin();
+    first_and_twin_begin();
     run_commit(&market, &twin, 9);
     run_commit(&market, &first, 3);
     market_cancel(&market);
@@ -471,33 +474,34 @@ Test(twins, a_cancelled_job_pays_both_for_the_steps_that_they_share)
     market_wait(&market, 1, NULL);
     run_commit(&market, &first, 0);
     run_deliver(&market, &first);
-    cr_assert(info().state == GM_JOB_CANCELLED && info().step == 9 && info().single_steps == 0);
-    cr_assert_eq(market_earned(&market, FIRST), pay(9));
-    cr_assert_eq(market_earned(&market, SECOND), pay(9));
+    cr_assert(job_info().state == GM_JOB_CANCELLED && job_info().step == 9 &&
+              job_info().single_steps == 0);
+    cr_assert_eq(market_earned(&market, FIRST), pay_flops(9));
+    cr_assert_eq(market_earned(&market, SECOND), pay_flops(9));
 }
 
 Test(twins, a_restore_does_not_spare_a_segment_its_second_key)
 {
-    both_begin();
+    first_and_twin_begin();
     run_deliver(&market, &first);
     market_restore(&market);
     cr_assert_eq(market_earned(&market, FIRST), 0);
-    expect_right_end(FIRST, SECOND);
+    expect_job_ends_correctly(FIRST, SECOND);
 }
 
 Test(twins, without_a_second_key_the_job_waits_and_says_so)
 {
-    first_begin();
+    first_worker_begin();
     run_deliver(&market, &first);
     run_all(&market, FIRST);
     market_wait(&market, 10000, NULL);
-    cr_assert(info().state == GM_JOB_RUNNING && info().single_steps == STEPS);
+    cr_assert(job_info().state == GM_JOB_RUNNING && job_info().single_steps == STEPS);
     cr_assert(market_explains(&market, "2 waiting for another key; no other key is connected"));
-    cr_assert(info().reasons & gm_reason_bit(GM_REASON_WAITS));
+    cr_assert(job_info().reasons & gm_reason_bit(GM_REASON_WAITS));
     cr_assert(market_explains_key(&market, FIRST, "segment from step 0: 20 of 20 steps"));
     cr_assert(market_explains_key(&market, FIRST, "the pay for 2 segments waits for a replay"));
     cr_assert(market_explains_key(&market, FIRST, "for 2 of them, and no other connected worker"));
-    expect_right_end(FIRST, SECOND);
+    expect_job_ends_correctly(FIRST, SECOND);
     cr_assert_eq(market_report(&market).segment_replayed, STEPS);
 }
 
@@ -517,7 +521,7 @@ Test(twins, other_partitions_are_asked_for_a_worker_until_a_second_key_comes)
     const struct gm_message ask = {
         .type = GM_MESSAGE_LEASE_ASK,
         .lease_ask = {.request = {0xff}, .wait_ms = 60000, .profiles = GM_PROFILES_ALL}};
-    first_begin();
+    first_worker_begin();
     run_deliver(&market, &first);
     run_all(&market, FIRST);
     cr_assert_null(gm_desk_ask(&market.story.desk, FIRST, &ask));
@@ -529,23 +533,23 @@ Test(twins, other_partitions_are_asked_for_a_worker_until_a_second_key_comes)
 Test(twins, the_absence_of_a_named_key_delays_no_pay)
 {
     market_second = THIRD;
-    first_begin();
+    first_worker_begin();
     run_deliver(&market, &first);
-    cr_assert_eq(market_earned(&market, FIRST), pay(LONG));
+    cr_assert_eq(market_earned(&market, FIRST), pay_flops(LONG));
     run_all(&market, FIRST);
     market_sleep(&market, 1);
     cr_assert_not(run_begin(&market, SECOND, &other), "nobody takes its place");
-    cr_assert(info().state == GM_JOB_RUNNING && info().second == GM_SECOND_NAMED);
+    cr_assert(job_info().state == GM_JOB_RUNNING && job_info().second == GM_SECOND_NAMED);
     cr_assert(market_explains(&market, "is not connected, or cannot run it"));
     cr_assert_eq(workers_wanted(), 0, "no other worker would help");
-    expect_right_end(FIRST, THIRD);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS));
+    expect_job_ends_correctly(FIRST, THIRD);
+    cr_assert_eq(market_earned(&market, FIRST), pay_flops(STEPS));
 }
 
 Test(twins, a_named_key_still_convicts_a_worker_that_was_paid)
 {
     market_second = THIRD;
-    first_begin();
+    first_worker_begin();
     market.forged[FIRST] = FORGED;
     run_deliver(&market, &first);
     twin_begin(THIRD, &twin);
@@ -554,25 +558,25 @@ Test(twins, a_named_key_still_convicts_a_worker_that_was_paid)
     side_begin(&market, THIRD, &twin);
     sides_decide(&market, &first, &twin, GM_QUERY_TRACE);
     cr_assert_eq(market_earned(&market, FIRST), 0);
-    expect_right_end(SECOND, THIRD);
+    expect_job_ends_correctly(SECOND, THIRD);
 }
 
 Test(twins, a_trusted_worker_stands_in_for_a_named_key_only_after_a_wait)
 {
     market_second = THIRD;
-    first_begin();
+    first_worker_begin();
     cr_assert_not(run_begin(&market, HOUSE, &other));
     run_deliver(&market, &first);
     run_all(&market, FIRST);
     cr_assert_not(run_begin(&market, HOUSE, &other));
     market_wait(&market, 600, NULL);
-    expect_right_end(FIRST, HOUSE);
+    expect_job_ends_correctly(FIRST, HOUSE);
 }
 
 Test(twins, a_buyer_is_told_that_its_named_key_is_banned)
 {
     market_second = THIRD;
-    first_begin();
+    first_worker_begin();
     market.forged[THIRD] = FORGED;
     twin_begin(THIRD, &twin);
     run_deliver(&market, &first);
@@ -591,5 +595,5 @@ Test(twins, a_trusted_worker_traces_nothing_and_needs_no_twin)
     cr_assert(run_begin(&market, HOUSE, &first) && first.plan.untraced);
     cr_assert_not(run_begin(&market, SECOND, &other));
     run_deliver(&market, &first);
-    cr_assert_eq(info().single_steps, 0);
+    cr_assert_eq(job_info().single_steps, 0);
 }

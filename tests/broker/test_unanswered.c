@@ -23,10 +23,10 @@ static struct gm_key_public key_of(const struct story *story, int who)
 static bool has_unanswered_challenge(const struct story *story)
 {
     struct gm_key_public key = key_of(story, GM_DESK_WORKER);
-    return gm_broker_unanswered_key(story->desk.broker, &key);
+    return gm_broker_key_has_unanswered_audit(story->desk.broker, &key);
 }
 
-static void begin(struct story *story, int who, bool lies)
+static void task_run_and_attest(struct story *story, int who, bool lies)
 {
     story_begin(story, who, ++next_request);
     if (lies)
@@ -35,9 +35,9 @@ static void begin(struct story *story, int who, bool lies)
     story_attest(story, who);
 }
 
-static uint64_t deliver(struct story *story, int who)
+static uint64_t honest_result_deliver(struct story *story, int who)
 {
-    begin(story, who, false);
+    task_run_and_attest(story, who, false);
     return gm_desk_upload(&story->desk, who, &story->work)->verdict.state;
 }
 
@@ -68,7 +68,7 @@ static void worker_record_expect(const struct story *story, uint64_t verified, u
 }
 
 /* Sets up a worker with one verified result, and the pay for two results in escrow. */
-static void scene_init_of(struct story *story, uint32_t shard_count)
+static void scene_init_with_shards(struct story *story, uint32_t shard_count)
 {
     struct gm_lab_options options = story_usual;
     next_request = 0;
@@ -81,16 +81,16 @@ static void scene_init_of(struct story *story, uint32_t shard_count)
     story->desk.config.replica_ppm_min = 0;
     story->desk.config.audit_full_every = 0;
     story_submit(story);
-    cr_assert_eq(deliver(story, GM_DESK_WORKER), GM_VERDICT_PENDING);
+    cr_assert_eq(honest_result_deliver(story, GM_DESK_WORKER), GM_VERDICT_PENDING);
     trusted_task_run(story, false, false);
-    cr_assert_eq(deliver(story, GM_DESK_WORKER), GM_VERDICT_ACCEPTED);
+    cr_assert_eq(honest_result_deliver(story, GM_DESK_WORKER), GM_VERDICT_ACCEPTED);
     worker_record_expect(story, 1, 2, 0);
 }
 
 /* Sets up a job with more shards than any test completes. */
 static void scene_init(struct story *story)
 {
-    scene_init_of(story, 12);
+    scene_init_with_shards(story, 12);
 }
 
 static void heartbeat_send(struct story *story)
@@ -100,7 +100,7 @@ static void heartbeat_send(struct story *story)
     (void)gm_desk_ask(&story->desk, GM_DESK_WORKER, &message);
 }
 
-static void release(struct story *story, uint64_t reason)
+static void lease_release(struct story *story, uint64_t reason)
 {
     struct gm_message message = {.type = GM_MESSAGE_RELEASE, .release = {.reason = reason}};
     memcpy(message.release.lease, story->work.lease, GM_ID_BYTES);
@@ -114,9 +114,9 @@ static void challenge_abandon(struct story *story, enum exit how)
     if (how == SILENT) {
         gm_desk_tick(desk, desk->config.lease_ms_min + 16000);
     } else if (how == SUSPENDED) {
-        release(story, GM_RELEASE_SUSPEND);
+        lease_release(story, GM_RELEASE_SUSPEND);
     } else if (how == FAULTY) {
-        release(story, GM_RELEASE_FAULT);
+        lease_release(story, GM_RELEASE_FAULT);
     } else if (how == GARBAGE) {
         desk->outcome = GM_BROKER_OUTCOME_UNANSWERED;
         (void)gm_desk_upload(desk, GM_DESK_WORKER, &story->work);
@@ -149,8 +149,8 @@ Test(owed, a_late_answer_counts_while_others_have_other_work)
     for (int others = 0; others < 2; others++) {
         struct story story;
         /* With three shards, the worker's next task is the step's last gradient. */
-        scene_init_of(&story, 3);
-        begin(&story, GM_DESK_WORKER, false);
+        scene_init_with_shards(&story, 3);
+        task_run_and_attest(&story, GM_DESK_WORKER, false);
         gm_desk_tick(&story.desk, 60000);
         gm_desk_restart(&story.desk);
         gm_desk_tick(&story.desk, 60000);
@@ -177,7 +177,7 @@ Test(owed, who_had_nothing_to_hide_loses_the_task_and_no_more)
     for (int how = 0; how < EXIT_COUNT; how++) {
         struct story story;
         scene_init(&story);
-        begin(&story, GM_DESK_WORKER, false);
+        task_run_and_attest(&story, GM_DESK_WORKER, false);
         struct gm_hash task = story.work.said.work.task;
         challenge_abandon(&story, (enum exit)how);
         struct gm_verdict_token said = story_verdict(&story, GM_DESK_WORKER, GM_VERDICT_VOID);
@@ -190,7 +190,7 @@ Test(owed, who_had_nothing_to_hide_loses_the_task_and_no_more)
         gm_desk_restart(&story.desk);
         /* The task is ready again. The trusted worker's run of it serves both the job and the
            comparison with the unanswered result. */
-        begin(&story, GM_DESK_HOUSE, false);
+        task_run_and_attest(&story, GM_DESK_HOUSE, false);
         cr_assert(gm_hash_equal(&task, &story.work.said.work.task));
         cr_assert(!has_unanswered_challenge(&story));
         worker_record_expect(&story, 1, 2, 0);
@@ -207,10 +207,10 @@ Test(owed, who_had_something_to_hide_loses_pay_and_from_the_second_time_on_trust
         struct story story;
         scene_init(&story);
         for (int time = 0; time < 2; time++) {
-            begin(&story, GM_DESK_WORKER, true);
+            task_run_and_attest(&story, GM_DESK_WORKER, true);
             challenge_abandon(&story, (enum exit)how);
             gm_desk_restart(&story.desk);
-            cr_assert_eq(deliver(&story, GM_DESK_OTHER),
+            cr_assert_eq(honest_result_deliver(&story, GM_DESK_OTHER),
                          time == 0 ? GM_VERDICT_PENDING : GM_VERDICT_ACCEPTED);
             trusted_task_run(&story, false, false);
             worker_record_expect(&story, time == 0 ? 1 : 2, time == 0 ? 2 : 0, time == 0 ? 0 : 2);
@@ -235,7 +235,7 @@ Test(owed, a_sick_device_of_the_houses_costs_nobody_anything)
     struct story story;
     bool told = false;
     scene_init(&story);
-    begin(&story, GM_DESK_WORKER, false);
+    task_run_and_attest(&story, GM_DESK_WORKER, false);
     challenge_abandon(&story, SILENT);
     trusted_task_run(&story, false, true);
     cr_assert(has_unanswered_challenge(&story));
@@ -253,9 +253,9 @@ Test(owed, who_comes_back_with_the_same_lie_is_replayed)
 {
     struct story story;
     scene_init(&story);
-    begin(&story, GM_DESK_WORKER, true);
+    task_run_and_attest(&story, GM_DESK_WORKER, true);
     challenge_abandon(&story, SUSPENDED);
-    begin(&story, GM_DESK_WORKER, true);
+    task_run_and_attest(&story, GM_DESK_WORKER, true);
     cr_assert_eq(gm_desk_upload(&story.desk, GM_DESK_WORKER, &story.work)->verdict.state,
                  GM_VERDICT_ACCEPTED, "nothing waits for the replay");
     trusted_task_run(&story, false, false);
@@ -292,10 +292,10 @@ Test(owed, the_comparison_outlives_the_job)
         scene_init(&story);
         struct gm_hash data = story.lab.recipe.train[0].root;
         for (int time = 0; time < 2; time++) {
-            begin(&story, GM_DESK_WORKER, true);
+            task_run_and_attest(&story, GM_DESK_WORKER, true);
             challenge_abandon(&story, SUSPENDED);
             /* Otherwise the worker would get the same task again. */
-            (void)deliver(&story, GM_DESK_OTHER);
+            (void)honest_result_deliver(&story, GM_DESK_OTHER);
         }
         cancel(&story);
         gm_desk_tick(&story.desk, day_ms);
@@ -317,10 +317,10 @@ Test(owed, the_comparison_outlives_the_job)
 Test(owed, no_job_waits_for_the_comparison)
 {
     struct story story;
-    scene_init_of(&story, 3);
-    begin(&story, GM_DESK_WORKER, true);
+    scene_init_with_shards(&story, 3);
+    task_run_and_attest(&story, GM_DESK_WORKER, true);
     challenge_abandon(&story, SUSPENDED);
-    cr_assert_eq(deliver(&story, GM_DESK_WORKER), GM_VERDICT_ACCEPTED);
+    cr_assert_eq(honest_result_deliver(&story, GM_DESK_WORKER), GM_VERDICT_ACCEPTED);
     trusted_task_run(&story, false, false); /* the task that sums the gradients */
     cr_assert_eq(gm_desk_job(&story.desk, story.job).state, GM_JOB_RUNNING);
     trusted_task_run(&story, false, false); /* the task that updates the weights */
@@ -351,7 +351,7 @@ Test(owed, nobody_owes_more_answers_than_a_slot_may_hold_leases)
     char text[GM_WIRE_TEXT_MAX + 1];
     scene_init(&story);
     for (uint32_t i = 0; i < story.desk.config.leases_per_slot; i++) {
-        begin(&story, GM_DESK_WORKER, false);
+        task_run_and_attest(&story, GM_DESK_WORKER, false);
         challenge_abandon(&story, SUSPENDED);
     }
     cr_assert_not_null(
@@ -359,7 +359,7 @@ Test(owed, nobody_owes_more_answers_than_a_slot_may_hold_leases)
         text);
     /* One run settles all challenges, since they were for the same task. */
     trusted_task_run(&story, false, false);
-    begin(&story, GM_DESK_WORKER, false);
+    task_run_and_attest(&story, GM_DESK_WORKER, false);
     worker_record_expect(&story, 1, 2, 0);
     story_fini(&story);
 }
@@ -369,7 +369,7 @@ Test(owed, a_key_without_trust_or_pay_has_nothing_to_answer_for)
 {
     struct story story;
     story_init(&story, 1);
-    begin(&story, GM_DESK_WORKER, true);
+    task_run_and_attest(&story, GM_DESK_WORKER, true);
     challenge_abandon(&story, SUSPENDED);
     cr_assert(!has_unanswered_challenge(&story));
     story_fini(&story);
@@ -379,18 +379,18 @@ Test(owed, held_pay_stays_held_until_the_house_has_compared)
 {
     struct story story;
     scene_init(&story);
-    begin(&story, GM_DESK_WORKER, false);
+    task_run_and_attest(&story, GM_DESK_WORKER, false);
     challenge_abandon(&story, SUSPENDED);
     story.desk.config.audit_full_every = 1;
     gm_desk_restart(&story.desk);
     /* Another worker takes the abandoned task, so that the first one gets a different task next. */
-    begin(&story, GM_DESK_OTHER, false);
+    task_run_and_attest(&story, GM_DESK_OTHER, false);
     (void)gm_desk_upload(&story.desk, GM_DESK_OTHER, &story.work);
-    (void)deliver(&story, GM_DESK_WORKER);
+    (void)honest_result_deliver(&story, GM_DESK_WORKER);
     worker_record_expect(&story, 2, 3, 0);
     trusted_task_run(&story, false, false);
     cr_assert(!has_unanswered_challenge(&story));
-    (void)deliver(&story, GM_DESK_WORKER);
+    (void)honest_result_deliver(&story, GM_DESK_WORKER);
     worker_record_expect(&story, 3, 4, 0);
     story_fini(&story);
 }
@@ -402,12 +402,12 @@ Test(owed, an_upload_that_never_ends_tells_how_slow_the_line_is)
     struct story story;
     char text[GM_WIRE_TEXT_MAX + 1];
     scene_init(&story);
-    begin(&story, GM_DESK_WORKER, false);
+    task_run_and_attest(&story, GM_DESK_WORKER, false);
     challenge_abandon(&story, LATE);
     cr_assert_not_null(strstr(lease_refusal_text(&story, GM_DESK_WORKER, text), "upload"), "%s",
                        text);
     gm_desk_tick(&story.desk, 16 * 60 * 1000);
-    begin(&story, GM_DESK_WORKER, false);
+    task_run_and_attest(&story, GM_DESK_WORKER, false);
     story_fini(&story);
 }
 
@@ -416,7 +416,7 @@ Test(owed, a_job_that_cannot_be_read_any_more_leaves_nothing_to_compare)
 {
     struct story story;
     scene_init(&story);
-    begin(&story, GM_DESK_WORKER, false);
+    task_run_and_attest(&story, GM_DESK_WORKER, false);
     challenge_abandon(&story, SUSPENDED);
     cancel(&story);
     story_begin(&story, GM_DESK_HOUSE, ++next_request);

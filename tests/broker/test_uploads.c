@@ -33,24 +33,24 @@ struct upload {
     atomic_ullong moved_bytes;
 };
 
-static void minute_pass(struct gm_broker_runner *runner)
+static void open_uploads_expire(struct gm_broker_runner *runner)
 {
     gm_broker_arrivals_close(runner, UINT64_MAX);
 }
 
 /* Expires this key's upload, but leaves the blob open for pieces, as happens while another key is
    uploading it too. */
-static void shared_minute_pass(struct gm_broker_runner *runner)
+static void own_upload_expire(struct gm_broker_runner *runner)
 {
     (void)pthread_mutex_lock(&runner->arriving);
     gm_uploaders_close(&runner->bearers, UINT64_MAX);
     (void)pthread_mutex_unlock(&runner->arriving);
 }
 
-static void hour_pass(struct gm_broker_runner *runner)
+static void staged_and_uploads_expire(struct gm_broker_runner *runner)
 {
     office_stages_end(runner);
-    minute_pass(runner);
+    open_uploads_expire(runner);
 }
 
 static size_t entry_count(struct gm_blob_store *store)
@@ -63,7 +63,7 @@ static size_t entry_count(struct gm_blob_store *store)
 
 /* Ends all references to the blobs, as after a void segment, and waits until only the one that is
    still arriving is left. */
-static void references_end(struct gm_broker_runner *runner)
+static void blob_references_drop(struct gm_broker_runner *runner)
 {
     office_stages_end(runner);
     while (entry_count(runner->blobs) > 1)
@@ -91,7 +91,7 @@ static enum gm_status piece_read(void *ctx, const struct gm_hash *root, uint64_t
     return GM_OK;
 }
 
-static void moved_add(void *ctx, uint64_t size_bytes)
+static void transferred_bytes_add(void *ctx, uint64_t size_bytes)
 {
     (void)atomic_fetch_add((atomic_ullong *)ctx, size_bytes);
 }
@@ -100,7 +100,7 @@ static void upload_init(struct upload *upload)
 {
     office_init(&upload->office);
     gm_person_init(&upload->person, REQUESTER, upload->office.port, &upload->office.key.public_key);
-    upload->person.transfer.moved = moved_add;
+    upload->person.transfer.moved = transferred_bytes_add;
     upload->person.transfer.moved_ctx = &upload->moved_bytes;
     for (size_t i = 0; i < COUNT; i++) {
         upload->bytes[i] = gm_mem_new(sizes[i] + 1, 1);
@@ -137,7 +137,7 @@ static void upload_fini(struct upload *upload)
         gm_mem_free(upload->bytes[i]);
 }
 
-static void each_large_blob_try(void (*forget)(struct gm_broker_runner *runner))
+static void interrupted_uploads_check(void (*forget)(struct gm_broker_runner *runner))
 {
     for (size_t blob = gm_trials(0, 0, 2); blob <= gm_trials(LAST, LAST, 2); blob += 2) {
         struct upload upload = {.forget = forget, .forget_blob = blob};
@@ -149,8 +149,8 @@ static void each_large_blob_try(void (*forget)(struct gm_broker_runner *runner))
     }
 }
 
-static enum gm_status numbered_begin(struct gm_uploaders *uploaders, size_t number,
-                                     struct gm_uploader **out)
+static enum gm_status numbered_upload_begin(struct gm_uploaders *uploaders, size_t number,
+                                            struct gm_uploader **out)
 {
     struct gm_msg_put_begin begin = {.size_bytes = 1};
     memcpy(begin.root, &number, sizeof number);
@@ -158,7 +158,7 @@ static enum gm_status numbered_begin(struct gm_uploaders *uploaders, size_t numb
                              NULL);
 }
 
-static enum gm_status announce(struct gm_person *person, size_t number)
+static enum gm_status upload_announce(struct gm_person *person, size_t number)
 {
     struct gm_message begin = {.type = GM_MESSAGE_PUT_BEGIN,
                                .put_begin = {.size_bytes = sizeof number}};
@@ -182,8 +182,8 @@ Test(uploads, anonymous_keys_together_get_half_of_the_places)
         gm_person_init(&people[i], i < 2 ? 100 + i : HOUSE, office.port, &office.key.public_key);
     const size_t half = office.runner->arrivals_max / 2;
     for (size_t i = 0; i < half + 2; i++)
-        cr_assert_eq(announce(&people[i % 2], i), i < half ? GM_OK : GM_BUSY);
-    cr_assert_eq(announce(&people[2], half), GM_OK);
+        cr_assert_eq(upload_announce(&people[i % 2], i), i < half ? GM_OK : GM_BUSY);
+    cr_assert_eq(upload_announce(&people[2], half), GM_OK);
     for (int i = 0; i < 3; i++)
         gm_person_fini(&people[i]);
     office_fini(&office);
@@ -201,7 +201,7 @@ Test(uploads, anonymous_keys_get_half_of_the_proofs_of_possession)
                                        NULL),
                      i < GM_UPLOADERS_MAX / 2 ? GM_OK : GM_BUSY);
     }
-    cr_assert_eq(numbered_begin(&uploaders, 0, &uploader), GM_OK);
+    cr_assert_eq(numbered_upload_begin(&uploaders, 0, &uploader), GM_OK);
     gm_uploaders_fini(&uploaders);
 }
 
@@ -213,7 +213,7 @@ Test(uploads, finished_uploads_do_not_hold_up_the_next_ones)
     (void)pthread_mutex_lock(&runner->arriving);
     for (size_t i = 0; i < GM_UPLOADERS_MAX; i++) {
         struct gm_uploader *uploader;
-        cr_assert_eq(numbered_begin(&runner->bearers, i, &uploader), GM_OK);
+        cr_assert_eq(numbered_upload_begin(&runner->bearers, i, &uploader), GM_OK);
         gm_uploader_piece_mark(uploader, 0);
         uploader->used_ms = UINT64_MAX; /* This upload never expires. */
     }
@@ -227,30 +227,30 @@ Test(uploads, only_a_finished_upload_gives_way_and_the_oldest_first)
     static struct gm_uploaders uploaders;
     struct gm_uploader *uploader;
     for (size_t i = 0; i < GM_UPLOADERS_MAX; i++) {
-        cr_assert_eq(numbered_begin(&uploaders, i, &uploader), GM_OK);
+        cr_assert_eq(numbered_upload_begin(&uploaders, i, &uploader), GM_OK);
         if (i == 7 || i == 9)
             gm_uploader_piece_mark(uploader, 0);
     }
-    cr_assert_eq(numbered_begin(&uploaders, GM_UPLOADERS_MAX, &uploader), GM_OK);
-    cr_assert_eq(numbered_begin(&uploaders, 9, &uploader), GM_OK);
+    cr_assert_eq(numbered_upload_begin(&uploaders, GM_UPLOADERS_MAX, &uploader), GM_OK);
+    cr_assert_eq(numbered_upload_begin(&uploaders, 9, &uploader), GM_OK);
     cr_assert_eq(uploader->left, 0, "the newer one is still known");
-    cr_assert_eq(numbered_begin(&uploaders, GM_UPLOADERS_MAX + 1, &uploader), GM_OK);
-    cr_assert_eq(numbered_begin(&uploaders, GM_UPLOADERS_MAX + 2, &uploader), GM_BUSY);
+    cr_assert_eq(numbered_upload_begin(&uploaders, GM_UPLOADERS_MAX + 1, &uploader), GM_OK);
+    cr_assert_eq(numbered_upload_begin(&uploaders, GM_UPLOADERS_MAX + 2, &uploader), GM_BUSY);
     gm_uploaders_fini(&uploaders);
 }
 
 Test(uploads, a_blob_whose_announcement_was_forgotten_is_announced_again)
 {
-    each_large_blob_try(minute_pass);
+    interrupted_uploads_check(open_uploads_expire);
 }
 
 Test(uploads, a_piece_that_does_not_count_for_its_sender_is_not_acknowledged)
 {
-    each_large_blob_try(shared_minute_pass);
+    interrupted_uploads_check(own_upload_expire);
 }
 
 /* Runs an upload that constantly renews its announcements, and returns the bytes transferred. */
-static uint64_t renewing_try(void (*forget)(struct gm_broker_runner *runner))
+static uint64_t renewing_upload_bytes(void (*forget)(struct gm_broker_runner *runner))
 {
     struct upload upload = {.forget = forget, .forget_blob = LAST};
     upload_init(&upload);
@@ -262,17 +262,17 @@ static uint64_t renewing_try(void (*forget)(struct gm_broker_runner *runner))
 
 Test(uploads, the_first_blobs_of_an_upload_of_hours_are_there_at_its_end)
 {
-    renewing_try(hour_pass);
+    renewing_upload_bytes(staged_and_uploads_expire);
 }
 
 Test(uploads, a_blob_that_was_let_go_halfway_stays_for_its_next_sender)
 {
-    renewing_try(references_end);
+    renewing_upload_bytes(blob_references_drop);
 }
 
 Test(uploads, renewals_send_nothing_twice)
 {
-    cr_assert_lt(renewing_try(NULL), 3 * LARGE_BYTES + GM_BLOB_PIECE_BYTES);
+    cr_assert_lt(renewing_upload_bytes(NULL), 3 * LARGE_BYTES + GM_BLOB_PIECE_BYTES);
 }
 
 /* Returns the time that a worker gets to upload a gradient of this size, once it has signed the
@@ -287,8 +287,8 @@ static uint64_t upload_left_ms(int who, uint64_t size_bytes, uint64_t cap_bytes_
     struct gm_broker_lease *lease = gm_broker_lease_find(broker, &id);
     lease->length_ms = broker->config.lease_ms_min;
     broker->jobs[0]->sizes.upload_bytes[GM_TASK_GRADIENT] = size_bytes;
-    gm_broker_upload_cap_note(&gm_broker_peer_find(broker, &lease->key)->slots[lease->slot],
-                              cap_bytes_per_s, story.desk.now_ms);
+    gm_broker_upload_cap_set(&gm_broker_peer_find(broker, &lease->key)->slots[lease->slot],
+                             cap_bytes_per_s, story.desk.now_ms);
     cr_assert_eq(gm_desk_attest(&story.desk, who, &story.work)->type, GM_MESSAGE_RECEIPT);
     const uint64_t left_ms = lease->length_ms;
     story_fini(&story);

@@ -13,8 +13,8 @@
 
 enum { GIGA = 1000000000 };
 
-static void figure_add(struct gm_report_device *device, enum gm_figure_kind kind,
-                       enum gm_profile profile, uint64_t giga_per_s)
+static void speed_figure_add(struct gm_report_device *device, enum gm_figure_kind kind,
+                             enum gm_profile profile, uint64_t giga_per_s)
 {
     *gm_report_figure_add(&device->figures) =
         (struct gm_figure){.kind = kind,
@@ -35,10 +35,10 @@ static void report_fill(struct gm_report *report, uint64_t stream_gb_per_s)
     (void)snprintf(report->version, sizeof report->version, "0.1.0");
     gm_report_system(report->system);
     gm_report_device_set(device, "cpu", &info, (bool[GM_PROFILE_COUNT]){true, true}, "");
-    figure_add(device, GM_FIGURE_COPY, GM_PROFILE_END, 10);
-    figure_add(device, GM_FIGURE_STREAM, GM_PROFILE_EXACT, stream_gb_per_s);
+    speed_figure_add(device, GM_FIGURE_COPY, GM_PROFILE_END, 10);
+    speed_figure_add(device, GM_FIGURE_STREAM, GM_PROFILE_EXACT, stream_gb_per_s);
     for (enum gm_profile profile = 0; profile < GM_PROFILE_END; profile++)
-        figure_add(device, GM_FIGURE_MATMUL, profile, profile + 1);
+        speed_figure_add(device, GM_FIGURE_MATMUL, profile, profile + 1);
 }
 
 static enum gm_status report_write(const struct gm_report *report, const char *key_path,

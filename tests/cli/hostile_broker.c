@@ -105,7 +105,7 @@ static void reply_fill(const struct gm_message *request, struct gm_bytes token,
     }
 }
 
-static void request_take(void *ctx, struct gm_request *request)
+static void request_answer(void *ctx, struct gm_request *request)
 {
     struct gm_message reply;
     memset(&reply, 0, sizeof reply);
@@ -129,7 +129,7 @@ static enum gm_status serve(char **argv, struct gm_buf *token, struct gm_error *
     GM_TRY(gm_file_write(argv[2], 0644, gm_buf_view(token), err));
     const struct gm_server_config config = {.key = &key,
                                             .address = "tcp://127.0.0.1:0",
-                                            .handler = request_take,
+                                            .handler = request_answer,
                                             .ctx = token,
                                             .open_bytes_max = 1 << 20};
     GM_TRY(gm_server_open(&config, &server, err));

@@ -12,7 +12,7 @@
 
 #define SHOWN __attribute__((visibility("default")))
 
-static int refuse(int error_number)
+static int fail_with_errno(int error_number)
 {
     errno = error_number;
     return -1;
@@ -22,7 +22,7 @@ SHOWN int fsync(int fd)
 {
     struct stat info;
     if (fstat(fd, &info) == 0 && S_ISDIR(info.st_mode))
-        return refuse(EINVAL);
+        return fail_with_errno(EINVAL);
     return (int)syscall(SYS_fsync, fd);
 }
 
@@ -30,21 +30,21 @@ SHOWN int flock(int fd, int operation)
 {
     (void)fd;
     (void)operation;
-    return refuse(ENOLCK);
+    return fail_with_errno(ENOLCK);
 }
 
 SHOWN int link(const char *from, const char *to)
 {
     (void)from;
     (void)to;
-    return refuse(EPERM);
+    return fail_with_errno(EPERM);
 }
 
 /* If the environment variable SHUT is set, renaming fails too. */
 SHOWN int rename(const char *from, const char *to)
 {
     if (getenv("SHUT") != NULL)
-        return refuse(EPERM);
+        return fail_with_errno(EPERM);
     return (int)syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, 0);
 }
 
@@ -52,5 +52,5 @@ SHOWN int fchmod(int fd, mode_t mode)
 {
     (void)fd;
     (void)mode;
-    return refuse(EPERM);
+    return fail_with_errno(EPERM);
 }

@@ -49,8 +49,8 @@ static enum gm_status spy_run(struct gm_prepared *prepared, struct gm_buffer *co
     return spy->own->run(prepared, inputs, outputs, err);
 }
 
-static enum gm_status spy_finite(struct gm_buffer *const *buffers, uint32_t count, bool *finite,
-                                 struct gm_error *err)
+static enum gm_status spy_finite_check(struct gm_buffer *const *buffers, uint32_t count,
+                                       bool *finite, struct gm_error *err)
 {
     const struct spy *spy = spy_of(buffers[0]->device);
     GM_TRY(spy->own->finite(buffers, count, finite, err));
@@ -60,8 +60,8 @@ static enum gm_status spy_finite(struct gm_buffer *const *buffers, uint32_t coun
 
 /* Opens `count` devices and assigns the job to them. `limits` has each one's memory in bytes, or is
    NULL for no limits. */
-static void rig_place(struct rig *rig, const struct gm_composed *composed, uint32_t count,
-                      const uint64_t *limits)
+static void rig_devices_assign(struct rig *rig, const struct gm_composed *composed, uint32_t count,
+                               const uint64_t *limits)
 {
     static const char *const names[DEVICES_MAX] = {"a", "b", "c"};
     struct gm_error err = {.status = GM_OK};
@@ -75,7 +75,7 @@ static void rig_place(struct rig *rig, const struct gm_composed *composed, uint3
         *spy = (struct spy){.ops = *device->ops, .own = device->ops};
         spy->ops.write = spy_write;
         spy->ops.run = spy_run;
-        spy->ops.finite = spy_finite;
+        spy->ops.finite = spy_finite_check;
         device->ops = &spy->ops;
         rig->placement.devices[i] = (struct gm_placed){.device = device, .name = names[i]};
     }
@@ -86,7 +86,7 @@ static uint64_t (*clock_ns)(void) = gm_clock_monotonic_ns;
 
 /* With this stopped clock no device seems slower than another, so each gets a shard in every
    step. */
-static uint64_t stopped_ns(void)
+static uint64_t stopped_clock_ns(void)
 {
     return 1;
 }
@@ -95,7 +95,7 @@ static void rig_open(struct rig *rig, const struct gm_composed *composed, uint32
                      const uint64_t *limits)
 {
     struct gm_error err = {.status = GM_OK};
-    rig_place(rig, composed, count, limits);
+    rig_devices_assign(rig, composed, count, limits);
     cr_assert_eq(gm_local_new(composed, rig->placement.devices[0].device, &rig->local, &err), GM_OK,
                  "%s", err.text);
     cr_assert_eq(gm_local_spread(rig->local, &rig->placement, clock_ns, &err), GM_OK, "%s",
@@ -114,7 +114,7 @@ static void rig_close(struct rig *rig)
 }
 
 /* Runs what is left of STEPS steps, writes model.safetensors, and closes the rig. */
-static struct gm_hash rig_finish(struct rig *rig, struct bench_job *job)
+static struct gm_hash rig_train_to_end(struct rig *rig, struct bench_job *job)
 {
     struct gm_error err = {.status = GM_OK};
     struct gm_hash hash;
@@ -137,13 +137,13 @@ static struct gm_hash single_device_hash(struct bench_job *job, const struct gm_
     struct rig rig;
     rig_open(&rig, composed, 1, NULL);
     cr_assert_null(rig.local->parallel);
-    return rig_finish(&rig, job);
+    return rig_train_to_end(&rig, job);
 }
 
 static void finish_hash_expect(struct rig *rig, struct bench_job *job,
                                const struct gm_hash *expected)
 {
-    const struct gm_hash hash = rig_finish(rig, job);
+    const struct gm_hash hash = rig_train_to_end(rig, job);
     cr_assert(gm_hash_equal(&hash, expected));
 }
 
@@ -174,12 +174,12 @@ static void least_memory_find(const struct gm_composed *composed, uint64_t *main
                               uint64_t *shard_bytes)
 {
     struct rig rig;
-    rig_place(&rig, composed, 2, (uint64_t[]){1024, 2048});
+    rig_devices_assign(&rig, composed, 2, (uint64_t[]){1024, 2048});
     cr_assert_eq(rig.placement.used_count, 0);
     cr_assert_str_eq(rig.placement.devices[0].name, "b");
     *main_bytes = rig.placement.devices[0].memory.peak_bytes;
     rig_close(&rig);
-    rig_place(&rig, composed, 2, (uint64_t[]){1024, *main_bytes});
+    rig_devices_assign(&rig, composed, 2, (uint64_t[]){1024, *main_bytes});
     cr_assert_eq(rig.placement.used_count, 1);
     cr_assert_eq(rig.placement.devices[1].role, GM_PLACED_TOO_SMALL);
     *shard_bytes = rig.placement.devices[1].memory.peak_bytes;
@@ -256,7 +256,7 @@ Test(replicas, a_failed_shard_ends_the_step_and_leaves_the_state)
     struct gm_error err = {.status = GM_OK};
     bench_job_open(&job, 11);
     const struct gm_hash expected = single_device_hash(&job, &job.composed);
-    clock_ns = stopped_ns;
+    clock_ns = stopped_clock_ns;
     for (int i = 0; i < DEVICES_MAX; i++) {
         struct rig rig;
         char text[64];
@@ -327,7 +327,7 @@ static struct gm_hash grpo_hash(struct bench_job *job, const struct gm_composed 
         cr_assert_eq(gm_local_rollouts_step(rig.local, &rollouts, &err), GM_OK, "%s", err.text);
         gm_local_rollouts_fini(&rollouts);
     }
-    return rig_finish(&rig, job);
+    return rig_train_to_end(&rig, job);
 }
 
 /* Eight answers are divided among three devices, which splits the answers of both prompts. */

@@ -308,7 +308,7 @@ static void weights_compare(const struct plain *plain, const double *start, cons
     cr_assert_gt(close, plain->count * 9 / 10, "%zu of %zu", close, plain->count);
 }
 
-static void plain_compare(const char *ordinary, const char *in_rounds, bool adamw)
+static void diloco_reference_compare(const char *ordinary, const char *in_rounds, bool adamw)
 {
     struct gm_error err = {0};
     struct job jobs[2];
@@ -342,8 +342,8 @@ static void plain_compare(const char *ordinary, const char *in_rounds, bool adam
 
 Test(diloco, trains_as_a_plain_implementation_does)
 {
-    plain_compare(NUMBERS ADAMW, NUMBERS ADAMW DILOCO, true);
-    plain_compare(NUMBERS SGD, NUMBERS SGD DILOCO, false);
+    diloco_reference_compare(NUMBERS ADAMW, NUMBERS ADAMW DILOCO, true);
+    diloco_reference_compare(NUMBERS SGD, NUMBERS SGD DILOCO, false);
 }
 
 /* ---- the same hash however the job is run ---- */
@@ -372,7 +372,7 @@ static void cancel(void *cancelled, uint32_t replica, uint32_t job_step, float l
 
 /* Returns the final hash of a job that is cancelled in the middle of its second round, and then
    resumed. */
-static struct gm_hash hash_resumed(const struct job *job, uint64_t limit_bytes)
+static struct gm_hash resumed_job_hash(const struct job *job, uint64_t limit_bytes)
 {
     struct gm_error err = {0};
     struct run run;
@@ -402,12 +402,13 @@ Test(diloco, devices_memory_and_interruptions_do_not_change_the_hash)
     MUST(job_open(&job, "", NUMBERS ADAMW DILOCO, &err));
     for (int i = 0; i < 2; i++) {
         run_open(&run, &job, i == 0 ? 1 : DEVICES_MAX, 0);
-        MUST(gm_local_memory_least(&job.composed, run.placement.devices->device, 0, &least, &err));
+        MUST(gm_local_memory_minimum_plan(&job.composed, run.placement.devices->device, 0, &least,
+                                          &err));
         MUST(gm_local_start(run.local, &err));
         hashes[i] = run_finish(&run, &job);
     }
-    hashes[2] = hash_resumed(&job, 0);
-    hashes[3] = hash_resumed(&job, least.peak_bytes);
+    hashes[2] = resumed_job_hash(&job, 0);
+    hashes[3] = resumed_job_hash(&job, least.peak_bytes);
     for (int i = 1; i < 4; i++)
         cr_assert(gm_hash_equal(&hashes[i], &hashes[0]), "run %d", i);
     job_close(&job);

@@ -24,7 +24,7 @@ static struct {
     uint64_t refused_first, refused_count; /* The allocations in this range of numbers fail. */
 } meter;
 
-static enum gm_status request_count(struct gm_error *err)
+static enum gm_status allocation_count_or_refuse(struct gm_error *err)
 {
     const bool refused = meter.requests++ - meter.refused_first < meter.refused_count;
     return refused ? gm_error_set(err, GM_NO_MEMORY, "another program has the memory") : GM_OK;
@@ -60,7 +60,7 @@ static void block_remove(const void *owner)
 static enum gm_status buffer_new(struct gm_device *device, uint64_t size_bytes,
                                  struct gm_buffer **out, struct gm_error *err)
 {
-    GM_TRY(request_count(err));
+    GM_TRY(allocation_count_or_refuse(err));
     GM_TRY(meter.own->buffer_new(device, size_bytes, out, err));
     block_add(*out, size_bytes);
     return GM_OK;
@@ -76,7 +76,7 @@ static enum gm_status prepare(struct gm_device *device, const struct gm_plan *pl
                               enum gm_profile profile, struct gm_buffer *workspace,
                               struct gm_prepared **out, struct gm_error *err)
 {
-    GM_TRY(request_count(err));
+    GM_TRY(allocation_count_or_refuse(err));
     GM_TRY(meter.own->prepare(device, plan, profile, workspace, out, err));
     block_add(*out, workspace != NULL
                         ? meter.own->unshared_bytes(device, plan, profile)
@@ -165,15 +165,15 @@ static void job_close(struct job *job)
 
 /* Trains under `limit_bytes` and checks the peak. Stores the job's minimum and its planned
    memory. */
-static void peak_check(const struct job *job, int steps, uint64_t limit_bytes,
-                       uint64_t *least_bytes, uint64_t *peak_bytes)
+static void peak_memory_check(const struct job *job, int steps, uint64_t limit_bytes,
+                              uint64_t *least_bytes, uint64_t *peak_bytes)
 {
     struct gm_local *local;
     struct gm_local_memory least;
     struct gm_error err = {.status = GM_OK};
     struct gm_device *device =
         device_open((struct gm_device_options){.thread_count = 1, .memory_bytes_max = limit_bytes});
-    cr_assert_eq(gm_local_memory_least(&job->composed, device, 0, &least, &err), GM_OK);
+    cr_assert_eq(gm_local_memory_minimum_plan(&job->composed, device, 0, &least, &err), GM_OK);
     cr_assert_eq(gm_local_new(&job->composed, device, &local, &err), GM_OK, "%s", err.text);
     cr_assert(local->memory.fits);
     cr_assert_eq(gm_local_start(local, &err), GM_OK, "%s", err.text);
@@ -205,10 +205,10 @@ Test(memory, a_run_takes_what_was_planned)
         struct job job;
         uint64_t least_bytes, most_bytes, peak_bytes;
         job_open(&job, shapes[i]);
-        peak_check(&job, 3, 0, &least_bytes, &most_bytes);
+        peak_memory_check(&job, 3, 0, &least_bytes, &most_bytes);
         for (uint64_t k = 0; k < LIMITS; k++)
-            peak_check(&job, 3, least_bytes + (most_bytes - least_bytes) * k / LIMITS, &least_bytes,
-                       &peak_bytes);
+            peak_memory_check(&job, 3, least_bytes + (most_bytes - least_bytes) * k / LIMITS,
+                              &least_bytes, &peak_bytes);
         job_close(&job);
     }
 }
@@ -250,7 +250,7 @@ Test(memory, refused_allocations_never_cost_the_state)
 }
 
 /* Writes the job's initial weights, and replaces the job with an adapter on them. */
-static void job_adapt(struct job *job, uint32_t shards)
+static void job_convert_to_adapter(struct job *job, uint32_t shards)
 {
     char text[512];
     struct gm_hash name;
@@ -285,8 +285,8 @@ Test(memory, a_long_run_of_an_adapter_takes_what_was_planned)
         struct job job;
         uint64_t least_bytes, peak_bytes;
         job_open(&job, (struct shape){64, 128, 2, 2, 1, 256, 8, 1, 1, false});
-        job_adapt(&job, shards);
-        peak_check(&job, ADAPTER_STEPS, 0, &least_bytes, &peak_bytes);
+        job_convert_to_adapter(&job, shards);
+        peak_memory_check(&job, ADAPTER_STEPS, 0, &least_bytes, &peak_bytes);
         job_close(&job);
     }
 }
@@ -299,8 +299,8 @@ static struct gm_task_memory task_memory(const struct gm_program *program)
     return memory;
 }
 
-static void needed_check(const struct gm_program *program, const struct gm_task_memory *memory,
-                         uint64_t host_bytes)
+static void needed_memory_check(const struct gm_program *program,
+                                const struct gm_task_memory *memory, uint64_t host_bytes)
 {
     struct gm_plan *plan;
     struct gm_exec_memory taken;
@@ -333,7 +333,7 @@ Test(memory, a_worker_can_plan_within_what_the_broker_asks_of_it)
         cr_assert_eq(gm_task_memory_needed(&memory, (struct gm_task_room){false, UINT64_MAX}),
                      memory.plain_bytes, "an earlier release does not recompute");
         for (uint64_t k = 0; k <= HOST_STEPS; k++)
-            needed_check(program, &memory, memory.host_bytes * k / HOST_STEPS);
+            needed_memory_check(program, &memory, memory.host_bytes * k / HOST_STEPS);
         job_close(&job);
     }
 }

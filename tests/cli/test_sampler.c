@@ -23,7 +23,7 @@ static int token_compare(const void *left, const void *right)
     return a->id < b->id ? -1 : 1;
 }
 
-static double unit_of(uint64_t seed, uint64_t position)
+static double random_fraction_at(uint64_t seed, uint64_t position)
 {
     return (double)gm_random_unit(gm_philox(seed, 0, position).word[0]);
 }
@@ -50,7 +50,7 @@ static uint32_t reference_token_choose(const struct gm_sampler *sampler, const f
         for (uint32_t i = 0; i < sampler->top && total < wanted; i++)
             total += weights[i];
     }
-    double left = unit_of(sampler->seed, position) * total;
+    double left = random_fraction_at(sampler->seed, position) * total;
     for (uint32_t i = 0; i < sampler->top; i++) {
         left -= weights[i];
         if (left < 0)
@@ -108,7 +108,7 @@ Test(sampler, a_draw_on_the_edge_between_two_tokens_takes_the_later_one)
     uint32_t edges = 0;
     cr_assert_eq(gm_sampler_init(&sampler, VOCAB, 1, 0, 5, NULL), GM_OK);
     for (uint64_t position = 0; position < 200000; position++) {
-        const double left = unit_of(5, position) * VOCAB;
+        const double left = random_fraction_at(5, position) * VOCAB;
         if (left != floor(left))
             continue;
         cr_assert_eq(gm_sampler_choose(&sampler, logits, position), (uint32_t)left);

@@ -26,7 +26,8 @@ static uint64_t step_run(struct table *t)
     for (uint32_t left = scheduler->shard_count; left > 0; left--) {
         uint32_t first = DEVICES_MAX;
         for (uint32_t i = 0; i < scheduler->device_count; i++) {
-            if (end_ns[i] == 0 && gm_shard_scheduler_take(scheduler, i, t->now_ns, &shard[i])) {
+            if (end_ns[i] == 0 &&
+                gm_shard_scheduler_next_claim(scheduler, i, t->now_ns, &shard[i])) {
                 took_ns[i] = t->shard_ns[i][scheduler->second_first > 0 &&
                                             shard[i] >= scheduler->second_first];
                 end_ns[i] = t->now_ns + took_ns[i];
@@ -46,7 +47,7 @@ static uint64_t step_run(struct table *t)
 }
 
 /* Runs the first steps, in which the scheduler is still measuring the devices' speeds. */
-static void table_warm(struct table *t, uint32_t device_count, uint32_t shard_count)
+static void scheduler_warm_up(struct table *t, uint32_t device_count, uint32_t shard_count)
 {
     t->scheduler.device_count = device_count;
     t->scheduler.shard_count = shard_count;
@@ -59,7 +60,7 @@ Test(scheduler, equal_devices_get_equal_parts)
 {
     for (uint32_t shards = 4; shards <= SHARDS_MAX; shards *= 2) {
         struct table t = {.shard_ns = {{100}, {103}, {98}, {101}}};
-        table_warm(&t, 4, shards);
+        scheduler_warm_up(&t, 4, shards);
         cr_assert_eq(step_run(&t), shards / 4 * 103);
     }
 }
@@ -67,7 +68,7 @@ Test(scheduler, equal_devices_get_equal_parts)
 Test(scheduler, a_device_three_times_as_fast_gets_three_times_as_many)
 {
     struct table t = {.shard_ns = {{100}, {300}}};
-    table_warm(&t, 2, 16);
+    scheduler_warm_up(&t, 2, 16);
     cr_assert_eq(step_run(&t), 1200);
     cr_assert_eq(t.taken[0], 12);
 }
@@ -77,7 +78,7 @@ Test(scheduler, a_device_that_would_delay_the_step_costs_little_and_returns_when
     enum { STEPS = 4000 };
     struct table t = {.shard_ns = {{100}, {10000}}};
     uint64_t total_ns = 0;
-    table_warm(&t, 2, 8);
+    scheduler_warm_up(&t, 2, 8);
     for (int i = 0; i < STEPS; i++)
         total_ns += step_run(&t);
     cr_assert_lt(total_ns, (uint64_t)STEPS * 800 * 102 / 100);
@@ -90,7 +91,7 @@ Test(scheduler, a_device_that_would_delay_the_step_costs_little_and_returns_when
 Test(scheduler, a_pause_does_not_give_shards_to_a_slow_device)
 {
     struct table t = {.shard_ns = {{100}, {10000}}};
-    table_warm(&t, 2, 8);
+    scheduler_warm_up(&t, 2, 8);
     t.now_ns += 20000;
     cr_assert_eq(step_run(&t), 800);
 }
@@ -98,7 +99,7 @@ Test(scheduler, a_pause_does_not_give_shards_to_a_slow_device)
 Test(scheduler, a_slow_main_device_only_adds)
 {
     struct table t = {.shard_ns = {{500}, {100}}};
-    table_warm(&t, 2, 16);
+    scheduler_warm_up(&t, 2, 16);
     (void)step_run(&t);
     cr_assert_eq(t.taken[0], 0);
 }
@@ -106,7 +107,7 @@ Test(scheduler, a_slow_main_device_only_adds)
 Test(scheduler, shards_of_two_profiles_go_to_the_devices_that_are_native_to_them)
 {
     struct table t = {.scheduler.second_first = 4, .shard_ns = {{100, 3000}, {3000, 100}}};
-    table_warm(&t, 2, 8);
+    scheduler_warm_up(&t, 2, 8);
     cr_assert_eq(step_run(&t), 400);
     for (uint32_t i = 0; i < 8; i++)
         cr_assert_eq(t.owners[i], i / 4);

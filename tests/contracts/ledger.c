@@ -35,7 +35,7 @@ static void tree_print(const struct gm_payout_tree *tree)
     }
 }
 
-static void settle(struct payday *payday)
+static void payday_settle_and_print(struct payday *payday)
 {
     (void)fprintf(told, "earned %" PRIu64 "\n", payday_free_balance_nano(payday, GM_DESK_WORKER));
     (void)fprintf(told, "earned %" PRIu64 "\n", payday_free_balance_nano(payday, GM_DESK_OTHER));
@@ -62,7 +62,7 @@ static enum gm_status leaf_add(void *ctx, const struct gm_entry *entry, struct g
     struct gm_buf leaf;
     (void)err;
     gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
-    const enum gm_status status = gm_broker_log_leaf(entry->value, &leaf);
+    const enum gm_status status = gm_broker_log_leaf_encode(entry->value, &leaf);
     gm_tlog_writer_add(ctx, gm_buf_view(&leaf));
     gm_buf_fini(&leaf);
     return status;
@@ -99,7 +99,7 @@ Test(ledger, tells_what_it_settles)
     payout_address_register(&payday, GM_DESK_WORKER, words[PURSE], words[ADDRESS]);
     payout_address_register(&payday, GM_DESK_OTHER, words[PURSE], words[ADDRESS]);
     payday_wait(&payday, 9);
-    settle(&payday);
+    payday_settle_and_print(&payday);
     payout_address_register(&payday, GM_DESK_WORKER, words[OTHER_PURSE], words[OTHER_ADDRESS]);
     /* Both workers earn before the new address takes effect, and again afterwards. */
     for (int i = 0; i < 2; i++) {
@@ -107,7 +107,7 @@ Test(ledger, tells_what_it_settles)
         payday_work(&payday, GM_DESK_OTHER, 1);
         payday_wait(&payday, 9);
     }
-    settle(&payday);
+    payday_settle_and_print(&payday);
     payday_wait(&payday, 1); /* The day must end before the log records it. */
     log_write(&payday.story.desk, dir);
     payday_close(&payday);

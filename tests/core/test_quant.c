@@ -73,7 +73,7 @@ Test(quant, given_codes_and_scales_make_the_same_blocks)
         memcpy(&scales[b], blocks + 36 * b, 4);
         memcpy(codes + 32 * b, blocks + 36 * b + 4, 32);
     }
-    gm_quant_nf4_put(codes, scales, 128, again);
+    gm_quant_nf4_blocks_pack(codes, scales, 128, again);
     cr_assert_arr_eq(again, blocks, sizeof again);
 }
 

@@ -38,7 +38,7 @@ static int step_read(char *line, struct step *step)
 
 /* Compares two results, ignoring the sign of a zero. That sign never matters, since every
    accumulator is added to a total that begins at +0. */
-static int differs(float got, uint32_t want)
+static int differs_beyond_zero_sign(float got, uint32_t want)
 {
     return gm_f32_bits(gm_f32_canonical(0.0f + got)) !=
            gm_f32_bits(gm_f32_canonical(0.0f + gm_bits_f32(want)));
@@ -59,9 +59,11 @@ int main(void)
         const float *a = s.factors, *b = s.factors + GM_TC_TERMS;
         const struct fake_tensor_core core = fake_tensor_core_of(s.wide ? 90 : 80);
         steps++;
-        model += differs(fake_tensor_core_dot(core, a, b, s.before), s.after);
-        version_2 += differs(gm_tc_add(a, b, s.wide ? GM_TC_25 : GM_TC_24, s.before), s.after);
-        version_1 += differs(gm_tc_add(a, b, s.wide ? GM_TC_25_1 : GM_TC_24_1, s.before), s.after);
+        model += differs_beyond_zero_sign(fake_tensor_core_dot(core, a, b, s.before), s.after);
+        version_2 += differs_beyond_zero_sign(
+            gm_tc_dot_accumulate(a, b, s.wide ? GM_TC_25 : GM_TC_24, s.before), s.after);
+        version_1 += differs_beyond_zero_sign(
+            gm_tc_dot_accumulate(a, b, s.wide ? GM_TC_25_1 : GM_TC_24_1, s.before), s.after);
     }
     (void)printf("of %d steps, %d differ from the stand-in, %d from version 2, %d from version 1\n",
                  steps, model, version_2, version_1);

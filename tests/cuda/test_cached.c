@@ -35,7 +35,8 @@ static void cache_fill(struct gm_draw *draw, struct gm_tensor *cache, uint32_t w
     }
 }
 
-static void launch_count(void *count, const char *name, uint64_t start_ns, uint64_t end_ns)
+static void cache_kernel_launch_count(void *count, const char *name, uint64_t start_ns,
+                                      uint64_t end_ns)
 {
     (void)start_ns, (void)end_ns;
     *(int *)count += strstr(name, "cached_tile") != NULL || strstr(name, "tensor_cached") != NULL;
@@ -69,7 +70,8 @@ static void case_check(struct gm_device *const devices[2], enum gm_profile profi
         gm_builder_planned(builder, GM_OP_ATTENTION_CACHED, INPUTS, in, attrs, descs[Q]));
     cr_assert_eq(gm_builder_finish(builder, &program, NULL), GM_OK);
     gm_program_profile_set(program, profile);
-    devices[0]->watch = &(struct gm_device_watch){.ctx = &count, .kernel = launch_count};
+    devices[0]->watch =
+        &(struct gm_device_watch){.ctx = &count, .kernel = cache_kernel_launch_count};
     for (int i = 0; i < 2; i++)
         cr_assert_eq(gm_host_run(devices[i], program, profile,
                                  &(struct gm_exec_args){.iterations = 1}, inputs, &outputs[i],

@@ -28,8 +28,8 @@ static uint64_t fused_norm_launch_count(void)
 /* Compares the GPU with the CPU without hashing, with hashing, and with intermediate values read
    out, each under the plain and the smallest memory plan. Some of these runs must launch `kernel`.
    A GPU without bf16 runs the profile int8/1. */
-static void expect_same(const char *capability, enum gm_warpgroups warpgroups, const char *kernel,
-                        struct gm_program *program)
+static void expect_gpu_matches_cpu(const char *capability, enum gm_warpgroups warpgroups,
+                                   const char *kernel, struct gm_program *program)
 {
     setenv("GM_FAKE_CUDA_CAPABILITY", capability, 1);
     struct gm_device *device = cuda_open(NULL), *processor = processor_open();
@@ -61,52 +61,53 @@ static void expect_same(const char *capability, enum gm_warpgroups warpgroups, c
 
 Test(cuda_fuse, a_whole_gpt2)
 {
-    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
-                shape_program(&(struct shape){SMALL_GPT2, 2, 21, 0, 0}));
+    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
+                           shape_program(&(struct shape){SMALL_GPT2, 2, 21, 0, 0}));
 }
 
 Test(cuda_fuse, an_adapter_on_bf16)
 {
-    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
-                shape_program(&(struct shape){SMALL_LLAMA, 1, 37, 4, GM_DTYPE_BF16}));
+    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
+                           shape_program(&(struct shape){SMALL_LLAMA, 1, 37, 4, GM_DTYPE_BF16}));
 }
 
 Test(cuda_fuse, preferences_with_an_adapter_on_nf4)
 {
-    expect_same("120", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
-                shape_dpo_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_NF4}));
+    expect_gpu_matches_cpu("120", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
+                           shape_dpo_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_NF4}));
 }
 
 Test(cuda_fuse, an_adapter_by_warpgroups)
 {
-    expect_same("90", GM_WARPGROUPS_ALWAYS, "gm_k_tensor_map",
-                shape_program(&(struct shape){SMALL_GPT2, 1, 21, 2, GM_DTYPE_BF16}));
+    expect_gpu_matches_cpu("90", GM_WARPGROUPS_ALWAYS, "gm_k_tensor_map",
+                           shape_program(&(struct shape){SMALL_GPT2, 1, 21, 2, GM_DTYPE_BF16}));
 }
 
 Test(cuda_fuse, nf4_is_turned_for_warpgroups)
 {
-    expect_same("90", GM_WARPGROUPS_ALWAYS, "gm_k_tensor_weights_turned",
-                shape_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_NF4}));
+    expect_gpu_matches_cpu("90", GM_WARPGROUPS_ALWAYS, "gm_k_tensor_weights_turned",
+                           shape_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_NF4}));
 }
 
 Test(cuda_fuse, int8_with_an_adapter_on_nf4)
 {
-    expect_same("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_hashes_codes",
-                shape_program(&(struct shape){SMALL_WIDE_LLAMA, 1, 37, 4, GM_DTYPE_NF4}));
+    expect_gpu_matches_cpu(
+        "75", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_hashes_codes",
+        shape_program(&(struct shape){SMALL_WIDE_LLAMA, 1, 37, 4, GM_DTYPE_NF4}));
     cr_assert_gt(cuda_counter("gm_k_tensor_map_codes"), 0);
     cr_assert_gt(cuda_counter("gm_k_tensor_thin"), 0);
 }
 
 Test(cuda_fuse, int8_with_biases_padding_and_a_rank_beyond_a_stage)
 {
-    expect_same("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_thin",
-                shape_program(&(struct shape){SMALL_GPT2, 2, 21, 37, GM_DTYPE_BF16}));
+    expect_gpu_matches_cpu("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_thin",
+                           shape_program(&(struct shape){SMALL_GPT2, 2, 21, 37, GM_DTYPE_BF16}));
 }
 
 Test(cuda_fuse, int8_with_preferences)
 {
-    expect_same("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_norm_grad_codes",
-                shape_dpo_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_BF16}));
+    expect_gpu_matches_cpu("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_norm_grad_codes",
+                           shape_dpo_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_BF16}));
 }
 
 /* ---- shapes that the small models lack ---- */
@@ -160,36 +161,36 @@ static struct gm_program *layer_program(uint64_t rows, uint64_t k, uint64_t cols
 
 Test(cuda_fuse, sums_and_hashes_of_more_than_a_segment_of_rows)
 {
-    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_sums",
-                layer_program(1029, 5, 96, GM_OP_MATMUL));
+    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_sums",
+                           layer_program(1029, 5, 96, GM_OP_MATMUL));
 }
 
 Test(cuda_fuse, large_tiles_with_edges_in_the_middle_of_chunks)
 {
-    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_chunks_tree",
-                layer_program(203, 5, 101, GM_OP_MATMUL));
+    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_chunks_tree",
+                           layer_program(203, 5, 101, GM_OP_MATMUL));
 }
 
 Test(cuda_fuse, hashes_of_a_product_of_more_than_a_segment)
 {
-    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_chunks_tree",
-                layer_program(70, 1030, 66, GM_OP_MATMUL));
+    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_chunks_tree",
+                           layer_program(70, 1030, 66, GM_OP_MATMUL));
 }
 
 Test(cuda_fuse, sums_that_have_moved_are_still_hashed_and_tapped)
 {
-    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_norm_grad",
-                layer_program(37, 40, 32, GM_OP_ADD));
+    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_norm_grad",
+                           layer_program(37, 40, 32, GM_OP_ADD));
 }
 
 Test(cuda_fuse, elementwise_results_are_hashed_as_they_are_made)
 {
-    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_hashes",
-                layer_program(203, 5, 352, GM_OP_MUL));
+    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_hashes",
+                           layer_program(203, 5, 352, GM_OP_MUL));
 }
 
 Test(cuda_fuse, warpgroups_write_copies_and_leave_hashes)
 {
-    expect_same("90", GM_WARPGROUPS_ALWAYS, "gm_k_hash_chunks_tree",
-                layer_program(37, 40, 64, GM_OP_MATMUL));
+    expect_gpu_matches_cpu("90", GM_WARPGROUPS_ALWAYS, "gm_k_hash_chunks_tree",
+                           layer_program(37, 40, 64, GM_OP_MATMUL));
 }

@@ -9,7 +9,8 @@
 #include "gm_test.h"
 #include "kit.h"
 
-static void expect_specified(enum gm_int8_way way, uint32_t compute_units, const char *kernel)
+static void expect_int8_matches_spec(enum gm_int8_way way, uint32_t compute_units,
+                                     const char *kernel)
 {
     struct gm_device *device = cuda_open(NULL);
     struct gm_tuning *tuning = &gm_cuda_device_of(device)->tuning;
@@ -25,17 +26,17 @@ static void expect_specified(enum gm_int8_way way, uint32_t compute_units, const
 
 Test(cuda_int8, large_tiles_on_tensor_cores)
 {
-    expect_specified(GM_INT8_MMA, 1, "gm_k_tensor_int8_128");
+    expect_int8_matches_spec(GM_INT8_MMA, 1, "gm_k_tensor_int8_128");
 }
 
 Test(cuda_int8, small_tiles_on_tensor_cores)
 {
-    expect_specified(GM_INT8_MMA, 128, "gm_k_tensor_int8_64");
+    expect_int8_matches_spec(GM_INT8_MMA, 128, "gm_k_tensor_int8_64");
 }
 
 Test(cuda_int8, dot_products)
 {
-    expect_specified(GM_INT8_DOTS, 1, "gm_k_int8_matmul_dots");
+    expect_int8_matches_spec(GM_INT8_DOTS, 1, "gm_k_int8_matmul_dots");
 }
 
 Test(cuda_int8, more_terms_than_a_segment_has)
@@ -45,8 +46,8 @@ Test(cuda_int8, more_terms_than_a_segment_has)
     device->ops->close(device);
 }
 
-static void expect_chosen(const char *capability, const char *wrong, enum gm_int8_way most,
-                          const char *reason)
+static void expect_int8_method_chosen(const char *capability, const char *wrong,
+                                      enum gm_int8_way most, const char *reason)
 {
     struct gm_error err = {0};
     setenv("GM_FAKE_CUDA_CAPABILITY", capability, 1);
@@ -63,20 +64,22 @@ static void expect_chosen(const char *capability, const char *wrong, enum gm_int
 
 Test(cuda_int8, turing_uses_its_tensor_cores)
 {
-    expect_chosen("75", "", GM_INT8_MMA, NULL);
+    expect_int8_method_chosen("75", "", GM_INT8_MMA, NULL);
 }
 
 Test(cuda_int8, volta_has_none_for_it)
 {
-    expect_chosen("70", "", GM_INT8_DOTS, NULL);
+    expect_int8_method_chosen("70", "", GM_INT8_DOTS, NULL);
 }
 
 Test(cuda_int8, a_wrong_kernel_costs_the_tensor_cores_and_is_named)
 {
-    expect_chosen("75", "gm_k_tensor_thin", GM_INT8_DOTS, "int8/1: without its tensor cores");
+    expect_int8_method_chosen("75", "gm_k_tensor_thin", GM_INT8_DOTS,
+                              "int8/1: without its tensor cores");
 }
 
 Test(cuda_int8, wrong_dot_products_leave_f32)
 {
-    expect_chosen("70", "gm_k_int8_matmul_dots", GM_INT8_FLOATS, "without its dot products");
+    expect_int8_method_chosen("70", "gm_k_int8_matmul_dots", GM_INT8_FLOATS,
+                              "without its dot products");
 }

@@ -27,7 +27,7 @@ Test(cuda_limits, plans_count_on_free_memory_only)
 
 /* Builds a matmul that would need 1,536 thread blocks in a single launch. The program outputs the
    sums of its result. */
-static struct gm_program *wide_product(void)
+static struct gm_program *wide_matmul_program(void)
 {
     struct gm_builder *b = gm_builder_new();
     struct gm_program *program;
@@ -47,7 +47,7 @@ Test(cuda_limits, an_emulated_product_is_launched_in_parts_that_a_watchdog_allow
     setenv("GM_FAKE_CUDA_CAPABILITY", "75", 1);
     setenv("GM_FAKE_CUDA_WATCHDOG", "1000", 1);
     struct gm_device *devices[2] = {cuda_open(NULL), processor_open()};
-    struct gm_program *program = wide_product();
+    struct gm_program *program = wide_matmul_program();
     const struct subject subject = {
         .program = program, .profile = GM_PROFILE_TENSOR24, .classes = 1, .iterations = 1};
     struct gm_hash results[2];
@@ -96,7 +96,7 @@ struct copying {
     uint64_t enqueued, ran; /* kernel counts at the moment when the copy had finished */
 };
 
-static void copying_do(void *ctx)
+static void state_copy_to_host(void *ctx)
 {
     struct copying *c = ctx;
     cr_assert_eq(c->state->device->ops->read(c->state, 0, c->copy, sizeof c->copy, NULL), GM_OK);
@@ -123,7 +123,7 @@ Test(cuda_limits, a_state_is_copied_while_the_next_step_computes)
     const uint64_t enqueued = cuda_counter("launches") + cuda_counter("graphs");
     const uint64_t ran = cuda_counter("kernels");
 
-    device->meanwhile = (struct gm_device_task){copying_do, &copying};
+    device->meanwhile = (struct gm_device_task){state_copy_to_host, &copying};
     cr_assert_eq(gm_exec_run(exec, &args, (struct gm_buffer *[]){state, state}, &next, NULL, NULL),
                  GM_OK);
     cr_assert_arr_eq(copying.copy, ((float[]){2, 4, 6, 8}), sizeof x);

@@ -7,7 +7,7 @@
 #include "gm_test.h"
 #include "kit.h"
 
-static struct gm_steps *start(struct offload *o, const char *order)
+static struct gm_steps *gpu_offload_open(struct offload *o, const char *order)
 {
     const struct gm_device_options options = {.level = "plain",
                                               .host_memory_bytes = OFFLOAD_HOST_BYTES};
@@ -21,7 +21,7 @@ static struct gm_steps *start(struct offload *o, const char *order)
     return &((struct gm_cuda_prepared *)o->prepared)->steps;
 }
 
-static void stop(struct offload *o)
+static void gpu_offload_close(struct offload *o)
 {
     offload_fini(o);
     o->device->ops->close(o->device);
@@ -39,7 +39,7 @@ Test(cuda_offload, every_order_gives_the_same_bits_launched_replayed_and_watched
     static const char *const orders[] = {"lazy", "copies", "eager", "1", "2", "3"};
     for (size_t i = 0; i < sizeof orders / sizeof *orders; i++) {
         struct offload o;
-        start(&o, orders[i]);
+        gpu_offload_open(&o, orders[i]);
         const uint64_t graphs = cuda_counter("graphs");
         for (uint32_t seed = 0; seed < 3; seed++)
             cr_assert(offload_agrees(&o, seed), "order %s, run %u", orders[i], seed);
@@ -50,14 +50,14 @@ Test(cuda_offload, every_order_gives_the_same_bits_launched_replayed_and_watched
         cr_assert(offload_agrees(&o, 3), "order %s, watched", orders[i]);
         cr_assert_eq(operations, 4 * OFFLOAD_LAYERS);
         cr_assert_eq(cuda_counter("gm_k_copy_f32"), 0);
-        stop(&o);
+        gpu_offload_close(&o);
     }
 }
 
 Test(cuda_offload, a_weight_travels_while_a_matmul_runs)
 {
     struct offload o;
-    const struct gm_steps *steps = start(&o, "lazy");
+    const struct gm_steps *steps = gpu_offload_open(&o, "lazy");
     cr_assert_eq(steps->transfer_count, 4 * OFFLOAD_LAYERS);
     for (uint32_t t = 1; t < steps->transfer_count; t++) {
         const struct gm_transfer_step *transfer = &steps->transfers[t];
@@ -68,14 +68,14 @@ Test(cuda_offload, a_weight_travels_while_a_matmul_runs)
            once, and waits for all earlier copies. */
         cr_assert(beside || t == 2 * OFFLOAD_LAYERS - 1, "transfer %u", t);
     }
-    stop(&o);
+    gpu_offload_close(&o);
 }
 
 Test(cuda_offload, the_fake_driver_shows_a_missing_wait)
 {
     for (int early = 0; early < 2; early++) {
         struct offload o;
-        struct gm_steps *steps = start(&o, early ? "copies" : "lazy");
+        struct gm_steps *steps = gpu_offload_open(&o, early ? "copies" : "lazy");
         for (uint32_t t = 0; t < steps->transfer_count; t++) {
             struct gm_transfer_step *transfer = &steps->transfers[t];
             if (early)
@@ -85,7 +85,7 @@ Test(cuda_offload, the_fake_driver_shows_a_missing_wait)
         }
         cr_assert_not(offload_agrees(&o, 1), "launched, early: %d", early);
         cr_assert_not(offload_agrees(&o, 2), "as a graph, early: %d", early);
-        stop(&o);
+        gpu_offload_close(&o);
     }
 }
 
@@ -94,8 +94,8 @@ Test(cuda_offload, a_long_run_can_be_stopped_between_its_stretches)
     static const char *const orders[] = {"lazy", "copies", "eager", "1"};
     for (size_t i = 0; i < sizeof orders / sizeof *orders; i++) {
         struct offload o;
-        (void)start(&o, orders[i]);
+        (void)gpu_offload_open(&o, orders[i]);
         offload_stretches_check(&o);
-        stop(&o);
+        gpu_offload_close(&o);
     }
 }

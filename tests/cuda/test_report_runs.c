@@ -17,7 +17,7 @@ static unsigned graph_skip(struct CUgraphExec_st *graph, struct CUstream_st *str
     return GM_CUDA_SUCCESS;
 }
 
-static bool bits_agree(enum gm_timed_part part)
+static bool timed_runs_have_same_bits(enum gm_timed_part part)
 {
     const struct gm_lora_cut cut = {{"tiny", "llama", 1, 64, 64, 1, 1, 64, 64, false}, 1, 16};
     struct gm_kernel_times times;
@@ -34,9 +34,9 @@ Test(cuda_report, every_part_is_compared_with_its_graph)
     card = gm_cuda_device_of(cuda_open(NULL));
     real = card->driver;
     for (enum gm_timed_part part = 0; part < GM_TIMED_PARTS; part++) {
-        cr_assert(bits_agree(part), "part %d", part);
+        cr_assert(timed_runs_have_same_bits(part), "part %d", part);
         card->driver.cuGraphLaunch = graph_skip;
-        cr_assert_not(bits_agree(part), "part %d", part);
+        cr_assert_not(timed_runs_have_same_bits(part), "part %d", part);
         card->driver = real;
     }
     card->base.ops->close(&card->base);
@@ -74,6 +74,6 @@ Test(cuda_report, a_race_between_streams_is_found)
     card->driver.cuStreamBeginCapture_v2 = capture_begin;
     card->driver.cuStreamEndCapture = capture_end;
     card->driver.cuStreamWaitEvent = stream_wait_drop;
-    cr_assert_not(bits_agree(GM_TIMED_GRADIENTS));
+    cr_assert_not(timed_runs_have_same_bits(GM_TIMED_GRADIENTS));
     card->base.ops->close(&card->base);
 }

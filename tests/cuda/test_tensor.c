@@ -11,7 +11,8 @@
 #include "gm_test.h"
 #include "kit.h"
 
-static void report(void *ctx, uint32_t subject, const struct gm_conformance_result *result)
+static void failed_case_print(void *ctx, uint32_t subject,
+                              const struct gm_conformance_result *result)
 {
     char text[GM_CONFORMANCE_TEXT_CHARS];
     (void)ctx, (void)subject;
@@ -27,7 +28,7 @@ static void expect_exact(struct gm_device *device, enum gm_profile profile, cons
     struct gm_conformance_subject subject = {.device = device};
     const struct gm_conformance_options options = {
         .profile = profile, .seed = 1, .part_set = 1u << GM_CONFORMANCE_OPERATIONS, .only = only};
-    const struct gm_conformance_calls calls = {.report = report};
+    const struct gm_conformance_calls calls = {.report = failed_case_print};
     struct gm_error err = {0};
     cr_assert_eq(gm_conformance_run(reference, &subject, 1, &options, &calls, &err), GM_OK, "%s",
                  err.text);
@@ -35,7 +36,7 @@ static void expect_exact(struct gm_device *device, enum gm_profile profile, cons
     reference->ops->close(reference);
 }
 
-static struct gm_device *open_of(const char *capability, enum gm_profile native)
+static struct gm_device *fake_gpu_open(const char *capability, enum gm_profile native)
 {
     setenv("GM_FAKE_CUDA_CAPABILITY", capability, 1);
     struct gm_device *device = cuda_open(NULL);
@@ -53,7 +54,7 @@ static uint64_t tensor_core_launch_count(void)
 
 Test(cuda_tensor, products_of_ampere_and_ada_are_exact)
 {
-    struct gm_device *device = open_of("86", GM_PROFILE_TENSOR24);
+    struct gm_device *device = fake_gpu_open("86", GM_PROFILE_TENSOR24);
     expect_exact(device, GM_PROFILE_TENSOR24, "matmul");
     cr_assert_gt(tensor_core_launch_count(), 0);
     device->ops->close(device);
@@ -61,7 +62,7 @@ Test(cuda_tensor, products_of_ampere_and_ada_are_exact)
 
 Test(cuda_tensor, products_of_blackwell_are_exact)
 {
-    struct gm_device *device = open_of("100", GM_PROFILE_TENSOR25);
+    struct gm_device *device = fake_gpu_open("100", GM_PROFILE_TENSOR25);
     expect_exact(device, GM_PROFILE_TENSOR25, "matmul");
     cr_assert_gt(tensor_core_launch_count(), 0);
     device->ops->close(device);
@@ -69,7 +70,7 @@ Test(cuda_tensor, products_of_blackwell_are_exact)
 
 Test(cuda_tensor, products_of_hoppers_warpgroups_are_exact)
 {
-    struct gm_device *device = open_of("90", GM_PROFILE_TENSOR25);
+    struct gm_device *device = fake_gpu_open("90", GM_PROFILE_TENSOR25);
     cr_assert_eq(device->warpgroups, GM_WARPGROUPS_WHERE_FASTER);
     device->warpgroups = GM_WARPGROUPS_ALWAYS;
     expect_exact(device, GM_PROFILE_TENSOR25, "matmul");
@@ -83,7 +84,7 @@ Test(cuda_tensor, products_of_hoppers_warpgroups_are_exact)
    segments are processed in turns. */
 static void expect_convolutions(const char *capability, enum gm_profile native)
 {
-    struct gm_device *device = open_of(capability, native);
+    struct gm_device *device = fake_gpu_open(capability, native);
     const uint64_t before = cuda_counter("gm_k_tensor_windows");
     expect_exact(device, native, "conv2d");
     expect_exact(device, native, "conv2d_grad_x");
@@ -110,7 +111,7 @@ Test(cuda_tensor, convolutions_of_hopper_and_blackwell_are_exact)
 
 Test(cuda_tensor, quantized_weights_are_exact_on_tensor_cores_and_beside_them)
 {
-    struct gm_device *device = open_of("89", GM_PROFILE_TENSOR24);
+    struct gm_device *device = fake_gpu_open("89", GM_PROFILE_TENSOR24);
     for (int i = 0; i < 4; i++) {
         const uint64_t before = tensor_core_launch_count();
         expect_exact(device, i < 2 ? GM_PROFILE_TENSOR24 : GM_PROFILE_EXACT,
@@ -124,15 +125,15 @@ Test(cuda_tensor, quantized_weights_are_exact_on_tensor_cores_and_beside_them)
    GPU's. */
 Test(cuda_tensor, the_other_profile_is_computed_in_whole_numbers)
 {
-    struct gm_device *device = open_of("120", GM_PROFILE_TENSOR25);
+    struct gm_device *device = fake_gpu_open("120", GM_PROFILE_TENSOR25);
     expect_exact(device, GM_PROFILE_TENSOR24, "matmul_bf16");
     cr_assert_eq(tensor_core_launch_count(), 0);
     device->ops->close(device);
-    device = open_of("75", GM_PROFILE_EXACT);
+    device = fake_gpu_open("75", GM_PROFILE_EXACT);
     device->ops->close(device);
 }
 
-static void expect_proven(const char *capability, enum gm_profile native)
+static void expect_selftests_pass(const char *capability, enum gm_profile native)
 {
     static const char *const kernels[] = {
 #define GM_GROUP_ROW(name, items) "gm_k_" #name,
@@ -141,7 +142,7 @@ static void expect_proven(const char *capability, enum gm_profile native)
     };
     uint64_t before[sizeof kernels / sizeof *kernels];
     struct gm_error err = {0};
-    struct gm_device *device = open_of(capability, native);
+    struct gm_device *device = fake_gpu_open(capability, native);
     for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++)
         before[i] = cuda_counter(kernels[i]);
     cr_assert_eq(gm_selftest_tensor_apply(device, &err), GM_OK, "%s", err.text);
@@ -160,15 +161,15 @@ static void expect_proven(const char *capability, enum gm_profile native)
 
 Test(cuda_tensor, the_start_up_test_runs_every_kernel)
 {
-    expect_proven("80", GM_PROFILE_TENSOR24);
-    expect_proven("90", GM_PROFILE_TENSOR25);
-    expect_proven("100", GM_PROFILE_TENSOR25);
+    expect_selftests_pass("80", GM_PROFILE_TENSOR24);
+    expect_selftests_pass("90", GM_PROFILE_TENSOR25);
+    expect_selftests_pass("100", GM_PROFILE_TENSOR25);
 }
 
 static void expect_bad_cores_detected(const char *capability, enum gm_profile native)
 {
     struct gm_error err = {0};
-    struct gm_device *device = open_of(capability, native);
+    struct gm_device *device = fake_gpu_open(capability, native);
     cr_assert_eq(gm_selftest_apply(device, &err), GM_OK, "%s", err.text);
     cr_assert_eq(device->native, GM_PROFILE_EXACT);
     cr_assert(device->profiles[GM_PROFILE_EXACT]);

@@ -71,7 +71,7 @@ static struct gm_program *program_of(const struct shape *s, bool gradients)
     return program;
 }
 
-static uint32_t first_of(const struct shape *s, uint32_t row, uint32_t query)
+static uint32_t first_visible_key(const struct shape *s, uint32_t row, uint32_t query)
 {
     const uint32_t word = gm_philox(s->t_count, row, query).word[0];
     switch (s->mask) {
@@ -90,12 +90,13 @@ static uint32_t first_of(const struct shape *s, uint32_t row, uint32_t query)
     }
 }
 
-static struct gm_tensor first_new(const struct shape *s, const struct gm_tensor_desc *desc)
+static struct gm_tensor first_keys_tensor_new(const struct shape *s,
+                                              const struct gm_tensor_desc *desc)
 {
     uint32_t *first = gm_mem_new(s->batch * s->t_count, sizeof *first);
     cr_assert_not_null(first);
     for (uint64_t i = 0; i < s->batch * s->t_count; i++)
-        first[i] = first_of(s, (uint32_t)(i / s->t_count), (uint32_t)(i % s->t_count));
+        first[i] = first_visible_key(s, (uint32_t)(i / s->t_count), (uint32_t)(i % s->t_count));
     return (struct gm_tensor){*desc, first};
 }
 
@@ -163,7 +164,7 @@ static void expect_exact(struct devices d, const struct shape *s, struct trial t
     gm_program_profile_set(program, d.cuda->native);
     for (uint32_t i = 0; i < program->input_count; i++) {
         const struct gm_tensor_desc *desc = &program->inputs[i].desc;
-        in[i] = i == FIRST ? first_new(s, desc) : values_new(s, desc, i, trial);
+        in[i] = i == FIRST ? first_keys_tensor_new(s, desc) : values_new(s, desc, i, trial);
     }
     cr_assert_eq(gm_host_run(d.processor, program, GM_PROFILE_EXACT, &args, in, want, &err), status,
                  "%s", err.text);
@@ -190,8 +191,8 @@ static void expect_exact(struct devices d, const struct shape *s, struct trial t
 
 /* Checks each shape with finite and with infinite inputs. The finite run is needed because an
    infinite query turns dk and dv of every key that it sees into NaN. */
-static void expect_all(const struct shape *shapes, size_t count, const char *capability,
-                       enum gm_profile native)
+static void expect_all_shapes_exact(const struct shape *shapes, size_t count,
+                                    const char *capability, enum gm_profile native)
 {
     const struct devices d = devices_open(capability, native);
     for (const struct shape *s = shapes; s < shapes + count; s++) {
@@ -232,7 +233,8 @@ static const struct shape MASKED[] = {
     {1, 2200, 1, 1, 8, WINDOW, 70},  {2, 1200, 1, 1, 8, SPARSE, 500},
 };
 
-#define EXPECT_ALL(shapes, ...) expect_all(shapes, sizeof(shapes) / sizeof *(shapes), __VA_ARGS__)
+#define EXPECT_ALL(shapes, ...)                                                                    \
+    expect_all_shapes_exact(shapes, sizeof(shapes) / sizeof *(shapes), __VA_ARGS__)
 
 Test(cuda_tensor_attention, of_ampere_and_ada_is_exact)
 {

@@ -57,10 +57,10 @@ Test(tensor_model, agrees_with_version_2_everywhere_and_not_with_version_1)
         }
         const float sum = trial % 7 < 4 ? 0.0f : random_float(trial, 99, centre[0]);
         const uint32_t want = canonical_bits(model_dot_sum(tc, a, b, sum));
-        if (canonical_bits(gm_tc_add(a, b, tc, sum)) != want)
+        if (canonical_bits(gm_tc_dot_accumulate(a, b, tc, sum)) != want)
             cr_assert(false, "trial %d", (int)trial);
         const uint32_t old = tc == GM_TC_25 ? GM_TC_25_1 : GM_TC_24_1;
-        differ_from_1 += canonical_bits(gm_tc_add(a, b, old, sum)) != want;
+        differ_from_1 += canonical_bits(gm_tc_dot_accumulate(a, b, old, sum)) != want;
     }
     cr_assert_gt(differ_from_1, 100, "the trials do not reach what tells the versions apart");
 }

@@ -12,8 +12,8 @@
 
 enum { RUNS = 2 }; /* subject_run runs a program twice. */
 
-static void expect_counted(const struct shape *shape, enum gm_profile profile, enum gm_trace trace,
-                           const char *kernel)
+static void expect_traffic_as_counted(const struct shape *shape, enum gm_profile profile,
+                                      enum gm_trace trace, const char *kernel)
 {
     setenv("GM_FAKE_CUDA_CAPABILITY", "89", 1);
     struct gm_device *device = cuda_open(NULL);
@@ -41,24 +41,24 @@ static void expect_counted(const struct shape *shape, enum gm_profile profile, e
 
 Test(cuda_touches, a_whole_gpt2)
 {
-    expect_counted(&(struct shape){SMALL_GPT2, 1, 64, 0, 0}, GM_PROFILE_TENSOR24, GM_TRACE_NONE,
-                   "gm_k_tensor_map_sums");
+    expect_traffic_as_counted(&(struct shape){SMALL_GPT2, 1, 64, 0, 0}, GM_PROFILE_TENSOR24,
+                              GM_TRACE_NONE, "gm_k_tensor_map_sums");
 }
 
 Test(cuda_touches, a_traced_adapter)
 {
-    expect_counted(&(struct shape){SMALL_LLAMA, 3, 32, 4, GM_DTYPE_BF16}, GM_PROFILE_TENSOR24,
-                   GM_TRACE_ROOTS, "gm_k_tensor_chunks_tree");
+    expect_traffic_as_counted(&(struct shape){SMALL_LLAMA, 3, 32, 4, GM_DTYPE_BF16},
+                              GM_PROFILE_TENSOR24, GM_TRACE_ROOTS, "gm_k_tensor_chunks_tree");
 }
 
 Test(cuda_touches, a_traced_adapter_in_int8)
 {
-    expect_counted(&(struct shape){SMALL_WIDE_LLAMA, 2, 64, 4, GM_DTYPE_NF4}, GM_PROFILE_INT8,
-                   GM_TRACE_ROOTS, "gm_k_tensor_thin");
+    expect_traffic_as_counted(&(struct shape){SMALL_WIDE_LLAMA, 2, 64, 4, GM_DTYPE_NF4},
+                              GM_PROFILE_INT8, GM_TRACE_ROOTS, "gm_k_tensor_thin");
 }
 
 Test(cuda_touches, a_traced_adapter_in_f32)
 {
-    expect_counted(&(struct shape){SMALL_WIDE_LLAMA, 2, 64, 4, GM_DTYPE_NF4}, GM_PROFILE_EXACT,
-                   GM_TRACE_ROOTS, "gm_k_widen");
+    expect_traffic_as_counted(&(struct shape){SMALL_WIDE_LLAMA, 2, 64, 4, GM_DTYPE_NF4},
+                              GM_PROFILE_EXACT, GM_TRACE_ROOTS, "gm_k_widen");
 }

@@ -23,7 +23,7 @@ struct launch {
     const struct gm_step_arg *args;
 };
 
-static uint64_t size_of(const struct launch *l, uint32_t arg)
+static uint64_t argument_bytes(const struct launch *l, uint32_t arg)
 {
     return l->args[arg].kind == GM_STEP_VALUE
                ? gm_cuda_fused_size_bytes(l->program, l->args[arg].number)
@@ -32,7 +32,7 @@ static uint64_t size_of(const struct launch *l, uint32_t arg)
 
 /* Returns the traffic of a kernel that reads or writes each tensor among its arguments from `first`
    on exactly once. Such kernels' scratch memory is negligible. */
-static uint64_t whole_bytes(const struct launch *l, uint32_t first)
+static uint64_t tensors_bytes(const struct launch *l, uint32_t first)
 {
     uint64_t bytes = 0;
     for (uint32_t i = first; i < l->step->arg_count; i++) {
@@ -40,7 +40,7 @@ static uint64_t whole_bytes(const struct launch *l, uint32_t first)
         for (uint32_t j = first; j < i; j++)
             again = again ||
                     (l->args[j].kind == GM_STEP_VALUE && l->args[j].number == l->args[i].number);
-        bytes += again ? 0 : size_of(l, i);
+        bytes += again ? 0 : argument_bytes(l, i);
     }
     return bytes;
 }
@@ -72,10 +72,10 @@ static uint64_t epilogue_bytes(const struct launch *l, uint64_t m, uint64_t n)
 {
     const uint64_t chunks =
         l->args[HASHES].kind == GM_STEP_U64 ? 0 : (m + 15) / 16 * ((n + 15) / 16);
-    return size_of(l, ADDEND) + size_of(l, COPY) + HASH_BYTES * chunks;
+    return argument_bytes(l, ADDEND) + argument_bytes(l, COPY) + HASH_BYTES * chunks;
 }
 
-static uint64_t product_bytes(const struct launch *l)
+static uint64_t tensor_matmul_bytes(const struct launch *l)
 {
     enum { TURNED_LEFT = 4, TURNED_RIGHT = 8 };
     const struct product p = product_of(l);
@@ -90,20 +90,21 @@ static uint64_t product_bytes(const struct launch *l)
 }
 
 /* Returns the traffic of one int8 matmul launch, which covers a slice of the columns. */
-static uint64_t int8_bytes(const struct launch *l)
+static uint64_t int8_matmul_bytes(const struct launch *l)
 {
     const uint64_t m = l->args[M].number, n = l->args[SEGMENTS].number;
     const uint64_t terms = 4 * l->args[WORDS].number;
-    return 4 * (gm_lower_int8_words(m, terms) + gm_lower_int8_words(n, terms) + m * n) +
+    return 4 * (gm_lower_int8_operand_words(m, terms) + gm_lower_int8_operand_words(n, terms) +
+                m * n) +
            epilogue_bytes(l, m, n);
 }
 
-static uint64_t codes_bytes(const struct launch *l)
+static uint64_t int8_quantize_bytes(const struct launch *l)
 {
     const uint64_t lines = l->args[2].number, terms = l->args[3].number;
-    return size_of(l, 0) * lines /
+    return argument_bytes(l, 0) * lines /
                (gm_tensor_count(&l->program->values[l->args[0].number]) / terms) +
-           4 * gm_lower_int8_words(lines, terms);
+           4 * gm_lower_int8_operand_words(lines, terms);
 }
 
 /* ---- matmuls in f32 ---- */
@@ -128,7 +129,7 @@ static struct product f32_product_of(const struct launch *l)
         shape[0].number, shape[1].number, terms, segments > 0 ? 1 : l->step->rows, 0, segments};
 }
 
-static uint64_t f32_bytes(const struct launch *l)
+static uint64_t f32_matmul_bytes(const struct launch *l)
 {
     const struct product p = f32_product_of(l);
     const bool totals_in_y = p.segments == 0 && p.terms > GM_DOT_SEGMENT;
@@ -151,7 +152,7 @@ static uint64_t attention_bytes(const struct launch *l, uint64_t per_q, uint64_t
 
 /* Returns the traffic of attention over a KV cache, in the worst case: every token sees the most
    keys that the program allows, and shares none with another token. */
-static uint64_t cached_bytes(const struct launch *l)
+static uint64_t cached_attention_bytes(const struct launch *l)
 {
     const bool reads_cache = l->step->kernel != GM_KERNEL_cached_weights_lanes;
     const struct gm_tensor_desc *q = &l->program->values[l->node->inputs[0]];
@@ -161,7 +162,7 @@ static uint64_t cached_bytes(const struct launch *l)
            (reads_cache ? keys * half_row_bytes + gm_tensor_size_bytes(q) : 0);
 }
 
-static uint64_t bytes_of(const struct launch *l)
+static uint64_t launch_traffic_bytes(const struct launch *l)
 {
     const struct gm_step_arg *a = l->args;
     const uint64_t items = l->step->count * l->step->rows;
@@ -170,31 +171,31 @@ static uint64_t bytes_of(const struct launch *l)
         return l->step->rows *
                (4 * a[2].number * a[6].number + operand_bytes(a[2].number, a[6].number));
     case GM_KERNEL_tensor_weights:
-        return size_of(l, 0) + operand_bytes(a[2].number, a[3].number);
+        return argument_bytes(l, 0) + operand_bytes(a[2].number, a[3].number);
     case GM_KERNEL_tensor_weights_turned:
-        return size_of(l, 0) + operand_bytes(a[3].number, a[2].number);
+        return argument_bytes(l, 0) + operand_bytes(a[3].number, a[2].number);
     case GM_KERNEL_tensor_map: /* These kernels may read and write only some of the columns. */
     case GM_KERNEL_tensor_map_codes:
     case GM_KERNEL_tensor_map_sums:
-        return 4 * a[7].number * a[8].number + whole_bytes(l, 1) * a[8].number / a[11].number;
+        return 4 * a[7].number * a[8].number + tensors_bytes(l, 1) * a[8].number / a[11].number;
     case GM_KERNEL_tensor_map_hashes:
     case GM_KERNEL_tensor_map_hashes_codes:
-        return 4 * a[12].number * a[13].number + whole_bytes(l, 1) + HASH_BYTES * l->step->count;
+        return 4 * a[12].number * a[13].number + tensors_bytes(l, 1) + HASH_BYTES * l->step->count;
     case GM_KERNEL_hash_chunks_tree:
-        return l->step->rows * (size_of(l, 0) + HASH_BYTES * l->step->count);
+        return l->step->rows * (argument_bytes(l, 0) + HASH_BYTES * l->step->count);
     case GM_KERNEL_hash_parents_tree:
         return l->step->rows * HASH_BYTES * (a[3].number + l->step->count);
     case GM_KERNEL_tensor_matmul_128:
     case GM_KERNEL_tensor_matmul_64:
     case GM_KERNEL_tensor_matmul_warpgroups:
-        return product_bytes(l);
+        return tensor_matmul_bytes(l);
     case GM_KERNEL_tensor_int8_128:
     case GM_KERNEL_tensor_int8_64:
-        return int8_bytes(l);
+        return int8_matmul_bytes(l);
     case GM_KERNEL_int8_codes_tile:
-        return codes_bytes(l);
+        return int8_quantize_bytes(l);
     case GM_KERNEL_tensor_thin:
-        return size_of(l, 0) + size_of(l, 1) + size_of(l, Y) +
+        return argument_bytes(l, 0) + argument_bytes(l, 1) + argument_bytes(l, Y) +
                epilogue_bytes(l, a[M].number, a[N].number);
     case GM_KERNEL_tensor_chunks_tree:
         return HASH_BYTES * a[3].number;
@@ -202,7 +203,7 @@ static uint64_t bytes_of(const struct launch *l)
         return 4 * a[3].number * (a[5].number + 2 - a[6].number % 2);
     case GM_KERNEL_widen:
         return 4 * items +
-               items * size_of(l, 0) / gm_tensor_count(&l->program->values[a[0].number]);
+               items * argument_bytes(l, 0) / gm_tensor_count(&l->program->values[a[0].number]);
     case GM_KERNEL_cache_write:
     case GM_KERNEL_copy_cols:
     case GM_KERNEL_copy_words:
@@ -213,7 +214,7 @@ static uint64_t bytes_of(const struct launch *l)
     case GM_KERNEL_tensor_attention_128:
     case GM_KERNEL_tensor_attention_256:
     case GM_KERNEL_tensor_attention_512:
-        return attention_bytes(l, 2, 4, 8) + size_of(l, 5) + size_of(l, 6);
+        return attention_bytes(l, 2, 4, 8) + argument_bytes(l, 5) + argument_bytes(l, 6);
     case GM_KERNEL_tensor_attention_grad_q:
     case GM_KERNEL_tensor_attention_grad_q_128:
     case GM_KERNEL_tensor_attention_grad_q_256:
@@ -230,7 +231,7 @@ static uint64_t bytes_of(const struct launch *l)
     case GM_KERNEL_attention_tile_grad_kv_128:
         return attention_bytes(l, 16, 8, 12);
     default:
-        return f32_tile_side(l->step->kernel) != 0 ? f32_bytes(l) : whole_bytes(l, 0);
+        return f32_tile_side(l->step->kernel) != 0 ? f32_matmul_bytes(l) : tensors_bytes(l, 0);
     }
 }
 
@@ -321,7 +322,8 @@ static uint64_t flops_of(const struct launch *l)
 static void launch_add(struct traffic *traffic, const struct launch *l,
                        const struct traffic_options *options)
 {
-    const uint64_t bytes = l->node->op == GM_OP_ATTENTION_CACHED ? cached_bytes(l) : bytes_of(l);
+    const uint64_t bytes =
+        l->node->op == GM_OP_ATTENTION_CACHED ? cached_attention_bytes(l) : launch_traffic_bytes(l);
     const struct traffic_launch one = {l->step, bytes, hashed_bytes_of(l), flops_of(l)};
     traffic->bytes += one.bytes;
     if (options->each != NULL)

@@ -19,7 +19,7 @@ static void tokens_append(const struct gm_sample_tokens *tokens, json_t *result)
     (void)json_array_append_new(json_object_get(result, "mask"), mask);
 }
 
-static void line_answer(struct gm_record_reader *reader, const char *line)
+static void record_line_encode_print(struct gm_record_reader *reader, const char *line)
 {
     struct gm_error err = {0};
     const struct gm_text_record *out;
@@ -45,7 +45,7 @@ int main(int argc, char **argv)
     struct gm_record_reader *reader;
     char *line = NULL;
     size_t room = 0;
-    if (argc != 4 || gm_model_files_open_with(argv[1], NULL, argv[2], &model, &err) != GM_OK) {
+    if (argc != 4 || gm_model_files_open_adapted(argv[1], NULL, argv[2], &model, &err) != GM_OK) {
         (void)fprintf(stderr, "record_tokens: %s\n", err.text);
         return 2;
     }
@@ -53,7 +53,7 @@ int main(int argc, char **argv)
                                               .preference = strcmp(argv[3], "dpo") == 0};
     const enum gm_status status = gm_record_reader_new(&options, &reader, &err);
     while (status == GM_OK && getline(&line, &room, stdin) > 0)
-        line_answer(reader, line);
+        record_line_encode_print(reader, line);
     free(line);
     gm_record_reader_free(reader);
     gm_model_files_close(&model);

@@ -45,7 +45,7 @@ static struct gm_sample_size pair_size_make(uint32_t prompt, uint32_t chosen, ui
 }
 
 /* Switches on or off what version 3 of the job file adds to the packing of version 2. */
-static void version_3_set(bool on)
+static void packing_version_3_enable(bool on)
 {
     t.request.splits_pairs = t.request.seeks_cheapest_shape = t.request.shares_prefixes = on;
 }
@@ -68,7 +68,7 @@ static void trial_begin(uint64_t seed, uint32_t batch)
     }
 }
 
-static bool begins_with(const struct gm_sample_size *size, const struct gm_prefix *prefix)
+static bool sample_has_prefix(const struct gm_sample_size *size, const struct gm_prefix *prefix)
 {
     const struct gm_prefix *own = size->prefix;
     while (own != NULL && own != prefix)
@@ -103,7 +103,7 @@ static void epoch_check(uint32_t epoch)
         loads[task].pairs += t.request.pairs;
         loads[task].distinct += gm_sample_size_own(size);
         for (int p = 0; p < PROMPTS; p++) {
-            if (!loads[task].has[p] && begins_with(size, &prompts[p])) {
+            if (!loads[task].has[p] && sample_has_prefix(size, &prompts[p])) {
                 loads[task].has[p] = true;
                 loads[task].distinct += prompts[p].length - gm_prefix_length(prompts[p].parent);
             }
@@ -120,7 +120,7 @@ static double trial_run(void)
 {
     double sum = 0;
     cr_assert_eq(gm_batching_choose(&t.request, &t.plan, NULL), GM_OK);
-    cr_assert_eq(gm_batching_place(&t.request, EPOCHS, &t.plan, t.rows, NULL), GM_OK);
+    cr_assert_eq(gm_batching_rows_assign(&t.request, EPOCHS, &t.plan, t.rows, NULL), GM_OK);
     cr_assert(t.plan.shards % t.request.shards == 0 && t.plan.shards <= t.request.shards_max);
     for (uint32_t epoch = 0; epoch < EPOCHS; epoch++)
         epoch_check(epoch);
@@ -133,12 +133,12 @@ static double trial_run(void)
 
 /* Plans under job file versions 2 and 3, and returns how many times cheaper version 3 is. Its plan
    is left in `t`. */
-static double trial_gain(void)
+static double version_3_cost_gain(void)
 {
-    version_3_set(false);
+    packing_version_3_enable(false);
     const double before = trial_run();
     cr_assert(t.plan.shape.distinct == 0 && t.plan.pieces == 1);
-    version_3_set(true);
+    packing_version_3_enable(true);
     return before / trial_run();
 }
 
@@ -236,7 +236,7 @@ Test(batching, any_sizes_fit)
 /* ---- version 3 ---- */
 
 /* Makes samples like Banking77's: a short message after one of the first `kinds` system prompts. */
-static void labels_begin(uint64_t seed, uint32_t batch, uint32_t kinds)
+static void labeling_trial_begin(uint64_t seed, uint32_t batch, uint32_t kinds)
 {
     trial_begin(seed, batch);
     for (uint32_t i = 0; i < COUNT; i++) {
@@ -249,21 +249,21 @@ static void labels_begin(uint64_t seed, uint32_t batch, uint32_t kinds)
 
 Test(batching, a_system_prompt_is_computed_once_in_a_task)
 {
-    labels_begin(1, 8, 1);
+    labeling_trial_begin(1, 8, 1);
     t.request.costs = LLAMA_8B;
-    cr_assert_gt(trial_gain(), 5);
+    cr_assert_gt(version_3_cost_gain(), 5);
     cr_assert(t.batch == 8 && t.plan.shards == 1 && t.plan.shape.distinct < 500 + 8 * 36);
-    labels_begin(1, 64, 1);
+    labeling_trial_begin(1, 64, 1);
     t.request.count = 128;
-    cr_assert_gt(trial_gain(), 3);
+    cr_assert_gt(version_3_cost_gain(), 3);
     cr_assert_le(gm_packed_x_words(&t.plan.shape), 20000);
 }
 
 Test(batching, samples_of_a_few_prompts_share_them_and_still_mix)
 {
     double pairs = 0, alike = 0;
-    labels_begin(2, 8, PROMPTS);
-    cr_assert_gt(trial_gain(), 2);
+    labeling_trial_begin(2, 8, PROMPTS);
+    cr_assert_gt(version_3_cost_gain(), 2);
     cr_assert_lt(t.plan.shape.distinct, 1100 + 8 * 36);
     for (uint32_t i = 0; i < COUNT; i++) {
         for (uint32_t j = 0; j < i; j++) {
@@ -284,7 +284,7 @@ Test(batching, sharing_has_to_save_15_percent)
         t.request.count = 80;
         for (uint32_t i = 0; i < t.request.count; i++)
             t.sizes[i] = pair_size_make(prompt, 128 - prompt, 128 - prompt);
-        const double gain = trial_gain();
+        const double gain = version_3_cost_gain();
         cr_assert_eq(t.plan.shape.distinct > 0, prompt > 40, "%u", prompt);
         cr_assert_ge(gain, prompt > 40 ? 1 / 0.85 : 1);
     }
@@ -294,7 +294,7 @@ Test(batching, ordinary_samples_cost_no_more_than_before)
 {
     for (uint32_t seed = 0; seed < 6; seed++) {
         trial_begin(seed, 4U << seed);
-        cr_assert_ge(trial_gain(), 0.99);
+        cr_assert_ge(version_3_cost_gain(), 0.99);
         cr_assert(t.plan.shape.distinct == 0 && t.batch <= 1.1 * t.request.batch);
     }
 }
@@ -308,7 +308,7 @@ Test(batching, one_long_sample_does_not_make_a_step_one_row)
     for (uint32_t i = 0; i < 300; i++)
         t.sizes[i] = sample_size_make(1100 + random_below(&state, 2000), 1000);
     t.sizes[300] = sample_size_make(9000, 4000);
-    cr_assert_gt(trial_gain(), 1.12);
+    cr_assert_gt(version_3_cost_gain(), 1.12);
     cr_assert(t.plan.shards == 2 && gm_packed_x_words(&t.plan.shape) < 9300);
     cr_assert(t.batch > 8 && t.batch <= 8.8);
 }
@@ -326,7 +326,7 @@ Test(batching, the_sides_of_a_long_pair_lie_in_different_rows)
                 pair_size_make(1 + random_below(&state, 2 * prompt), 50 + random_below(&state, 600),
                                50 + random_below(&state, 600));
         t.sizes[7] = pair_size_make(10 * prompt, 6100 - 10 * prompt, 6000 - 10 * prompt);
-        cr_assert_gt(trial_gain(), prompt == 20 ? 1.1 : 1.4);
+        cr_assert_gt(version_3_cost_gain(), prompt == 20 ? 1.1 : 1.4);
         cr_assert_lt(t.plan.shape.length, 6400);
         cr_assert_neq(row_of(0, 7, 0), row_of(0, 7, 1));
     }
@@ -339,7 +339,7 @@ Test(batching, many_split_pairs_leave_the_head_a_little_slack)
     uint64_t state = 1;
     double targets = 0;
     trial_begin(6, 32);
-    version_3_set(true);
+    packing_version_3_enable(true);
     t.request.pairs = true;
     for (uint32_t i = 0; i < COUNT; i++) {
         t.sizes[i] = pair_size_make(1 + random_below(&state, 40),
@@ -359,7 +359,7 @@ Test(batching, any_sizes_fit_in_version_3_too)
     for (uint64_t state = 1, round = 0; round < rounds; round++) {
         const uint32_t most = 1U << random_below(&state, 14);
         trial_begin(round, 1 + random_below(&state, 20));
-        version_3_set(true);
+        packing_version_3_enable(true);
         t.request.count = 1 + random_below(&state, 40);
         t.request.pairs = round % 2;
         t.request.shards = 1 + random_below(&state, 5);

@@ -23,7 +23,7 @@ struct saved {
     struct gm_buf files[2];
 };
 
-static void saved_init(struct saved *saved)
+static void saved_blob_files_init(struct saved *saved)
 {
     struct gm_folder folder = gm_folder_new();
     struct gm_blob_store *store;
@@ -43,7 +43,8 @@ static void saved_init(struct saved *saved)
     gm_folder_free(&folder);
 }
 
-static void saved_copy(const struct saved *saved, const char *folder, size_t short_bytes)
+static void saved_blob_files_write(const struct saved *saved, const char *folder,
+                                   size_t short_bytes)
 {
     for (int i = 0; i < 2; i++) {
         char *path = gm_path_join(folder, saved->names[i]);
@@ -54,7 +55,7 @@ static void saved_copy(const struct saved *saved, const char *folder, size_t sho
     }
 }
 
-static void saved_fini(struct saved *saved)
+static void saved_blob_files_fini(struct saved *saved)
 {
     gm_buf_fini(&saved->files[0]);
     gm_buf_fini(&saved->files[1]);
@@ -82,8 +83,8 @@ Test(blob_rescan, a_file_counts_only_once_it_is_copied_in_full_and_is_never_remo
     struct gm_folder folder = gm_folder_new();
     struct gm_blob_store *store;
     struct saved saved;
-    saved_init(&saved);
-    saved_copy(&saved, folder.path, 2);
+    saved_blob_files_init(&saved);
+    saved_blob_files_write(&saved, folder.path, 2);
     cr_assert_eq(gm_blob_store_open_spared(folder.path, 0, 0, &store, NULL), GM_OK);
     cr_assert_eq(readable_blob_count(store, &saved), 0);
     /* The copies first have the right size but a wrong byte, and then are correct. */
@@ -91,7 +92,7 @@ Test(blob_rescan, a_file_counts_only_once_it_is_copied_in_full_and_is_never_remo
         cr_assert_eq(gm_folder_files(folder.path, 0), 2);
         for (int i = 0; i < 2; i++)
             saved.files[i].data[saved.files[i].size_bytes - 1] ^= 1;
-        saved_copy(&saved, folder.path, 0);
+        saved_blob_files_write(&saved, folder.path, 0);
         cr_assert_eq(readable_blob_count(store, &saved), 3 * round);
     }
     cr_assert_eq(gm_blob_store_used_bytes(store),
@@ -101,7 +102,7 @@ Test(blob_rescan, a_file_counts_only_once_it_is_copied_in_full_and_is_never_remo
     cr_assert_eq(gm_folder_files(folder.path, 0), 0);
     cr_assert_eq(gm_blob_store_used_bytes(store), 0);
     gm_blob_store_close(store);
-    saved_fini(&saved);
+    saved_blob_files_fini(&saved);
     gm_folder_free(&folder);
 }
 
@@ -113,17 +114,17 @@ Test(blob_rescan, the_store_moves_with_its_blobs_to_a_folder_that_takes_its_path
     struct gm_hash root;
     struct saved saved;
     char text[9];
-    saved_init(&saved);
+    saved_blob_files_init(&saved);
     cr_assert_eq(gm_blob_store_open_spared(folder.path, 0, 0, &store, NULL), GM_OK);
     cr_assert_eq(gm_blob_store_put(store, own, &root, NULL), GM_OK);
     cr_assert_eq(rename(folder.path, former.path), 0);
     cr_assert_eq(gm_dir_make(folder.path, 0700, NULL), GM_OK);
-    saved_copy(&saved, folder.path, 0);
+    saved_blob_files_write(&saved, folder.path, 0);
     cr_assert_eq(readable_blob_count(store, &saved), 3);
     gm_folder_free(&former);
     cr_assert_eq(gm_blob_store_read(store, &root, 0, text, sizeof text, NULL), GM_OK);
     cr_assert_eq(memcmp(text, own.data, sizeof text), 0);
     gm_blob_store_close(store);
-    saved_fini(&saved);
+    saved_blob_files_fini(&saved);
     gm_folder_free(&folder);
 }

@@ -12,13 +12,13 @@ static uint32_t rows[ROWS_MAX][SEQ];
 static struct gm_folder folder;
 static struct gm_blob_store *store;
 
-static void begin(void)
+static void blob_store_setup(void)
 {
     folder = gm_folder_new();
     cr_assert_eq(gm_blob_store_open(gm_folder_path(&folder, "blobs"), 0, &store, NULL), GM_OK);
 }
 
-static void end(void)
+static void blob_store_teardown(void)
 {
     cr_assert_eq(gm_blob_store_used_bytes(store), 0, "blobs are left");
     gm_blob_store_close(store);
@@ -39,7 +39,7 @@ static struct gm_dataset dataset_make(uint64_t count)
 
 /* Numbers `count` rows in order, draws `held` of them for validation, and leaves the reordered
    dataset in `rows`. */
-static void draw(uint64_t count, uint64_t held, uint64_t seed)
+static void validation_rows_draw(uint64_t count, uint64_t held, uint64_t seed)
 {
     for (uint32_t i = 0; i < count; i++)
         rows[i][0] = rows[i][SEQ - 1] = i;
@@ -56,8 +56,8 @@ Test(held_out, a_draw_keeps_every_row_and_takes_from_everywhere)
     enum { COUNT = 1000, HELD = 200 };
     bool seen[COUNT] = {false};
     unsigned quarters[4] = {0};
-    begin();
-    draw(COUNT, HELD, 1);
+    blob_store_setup();
+    validation_rows_draw(COUNT, HELD, 1);
     for (uint32_t i = 0; i < COUNT; i++) {
         const uint32_t row = rows[i][0];
         cr_assert(row < COUNT && !seen[row] && rows[i][SEQ - 1] == row);
@@ -70,9 +70,9 @@ Test(held_out, a_draw_keeps_every_row_and_takes_from_everywhere)
     /* The exact draw is pinned, since a job's hash depends on it. */
     cr_assert_eq(rows[COUNT - 1][0], 334);
     const uint32_t last = rows[COUNT - 1][0];
-    draw(COUNT, HELD, 2);
+    validation_rows_draw(COUNT, HELD, 2);
     cr_assert_neq(rows[COUNT - 1][0], last);
-    end();
+    blob_store_teardown();
 }
 
 /* Returns whether the held-out rows are found to differ from the rest. The rows have various
@@ -91,30 +91,32 @@ static bool held_out_alarm_raised(uint64_t seed, uint64_t count, uint64_t held, 
         }
     }
     struct gm_dataset set = dataset_make(count);
-    cr_assert_eq(gm_held_out_differs(&(struct gm_samples){.data = set}, held, &out, NULL), GM_OK);
+    cr_assert_eq(
+        gm_held_out_distribution_differs(&(struct gm_samples){.data = set}, held, &out, NULL),
+        GM_OK);
     gm_dataset_fini(&set);
     return out;
 }
 
 Test(held_out, a_tail_from_another_source_is_noticed)
 {
-    begin();
+    blob_store_setup();
     cr_assert(held_out_alarm_raised(1, 400, 20, 20));
     cr_assert(held_out_alarm_raised(2, ROWS_MAX, 200, 200));
     cr_assert(held_out_alarm_raised(3, ROWS_MAX, 200, 800));
-    end();
+    blob_store_teardown();
 }
 
 Test(held_out, rows_in_random_order_raise_no_alarm)
 {
     static const uint64_t counts[] = {2, 5, 20, 40, 100, 200};
     unsigned alarms = 0;
-    begin();
+    blob_store_setup();
     for (uint64_t seed = 0; seed < 600; seed++) {
         const uint64_t count = seed % 100 == 0 ? ROWS_MAX : counts[seed % 6];
         alarms += held_out_alarm_raised(seed, count,
                                         gm_split_held_out(count, seed % 5 == 1 ? 0.2 : 0.05), 0);
     }
     cr_assert_leq(alarms, 1);
-    end();
+    blob_store_teardown();
 }

@@ -133,7 +133,7 @@ static unsigned subset_mask_draw(uint64_t count, uint64_t seed)
     struct gm_subset_draw draw = {10, count, seed};
     unsigned bits = 0;
     for (unsigned i = 0; i < 10; i++)
-        bits |= (unsigned)gm_subset_draw_takes(&draw) << i;
+        bits |= (unsigned)gm_subset_includes_next(&draw) << i;
     return bits;
 }
 

@@ -15,7 +15,7 @@ enum { LIST_CHARS = 2048 };
 static const struct gm_split_choice training = {GM_USE_TRAINING, NULL, NULL};
 
 /* Creates the files in `names`, a list separated by spaces. */
-static void files_put(const struct gm_folder *folder, const char *names)
+static void files_create(const struct gm_folder *folder, const char *names)
 {
     char name[128];
     for (size_t size; (size = strcspn(names, " ")) > 0; names += size + (names[size] == ' ')) {
@@ -86,7 +86,7 @@ Test(split_survey, finds_the_splits_by_their_names)
         struct gm_folder folder = gm_folder_new();
         struct gm_split_survey survey;
         char data[LIST_CHARS], found[LIST_CHARS];
-        files_put(&folder, cases[i].files);
+        files_create(&folder, cases[i].files);
         (void)snprintf(data, sizeof data, "%s%s", gm_folder_path(&folder, "."), cases[i].data);
         cr_assert_eq(gm_splits_survey(data, &training, &survey, NULL), GM_OK);
         cr_assert(!survey.as_given && !survey.tables, "%s", cases[i].files);
@@ -106,10 +106,10 @@ Test(split_survey, names_many_files_by_few_patterns)
     struct gm_folder folder = gm_folder_new();
     struct gm_split_survey survey;
     char names[LIST_CHARS];
-    files_put(&folder, "README.md intro.md notes/test/a.txt");
+    files_create(&folder, "README.md intro.md notes/test/a.txt");
     for (int i = 0; i < COUNT; i++) {
         (void)snprintf(names, sizeof names, "books/%d/text.md notes/%d.txt", i, i);
-        files_put(&folder, names);
+        files_create(&folder, names);
     }
     cr_assert_eq(gm_splits_survey(gm_folder_path(&folder, "."), &training, &survey, NULL), GM_OK);
     cr_assert_eq(json_array_size(survey.of[GM_USE_TRAINING].patterns), 3);
@@ -122,7 +122,7 @@ Test(split_survey, leaves_a_choice_of_one_split_to_the_user)
 {
     static const char *const given[] = {"test.jsonl", "test*", "a*", "train.parquet"};
     struct gm_folder folder = gm_folder_new();
-    files_put(&folder, "a1.txt a2.bin test.jsonl test-2.jsonl train.parquet");
+    files_create(&folder, "a1.txt a2.bin test.jsonl test-2.jsonl train.parquet");
     for (size_t i = 0; i < sizeof given / sizeof *given; i++) {
         struct gm_split_survey survey;
         cr_assert_eq(gm_splits_survey(gm_folder_path(&folder, given[i]), &training, &survey, NULL),
@@ -184,7 +184,7 @@ Test(split_survey, never_joins_splits_that_exclude_each_other)
         struct gm_split_survey survey;
         struct gm_error err = {0};
         char data[LIST_CHARS], found[LIST_CHARS];
-        files_put(&folder, cases[i].files);
+        files_create(&folder, cases[i].files);
         (void)snprintf(data, sizeof data, "%s%s", gm_folder_path(&folder, "."), cases[i].data);
         const enum gm_status status = gm_splits_survey(data, &cases[i].choice, &survey, &err);
         cr_assert_eq(status, cases[i].used != NULL ? GM_OK : GM_USAGE, "%zu: %s", i, err.text);
@@ -240,7 +240,7 @@ Test(split_survey, never_trains_on_what_the_card_holds_out)
         struct gm_split_survey survey;
         struct gm_error err = {0};
         char data[LIST_CHARS];
-        files_put(&folder, cases[i].files);
+        files_create(&folder, cases[i].files);
         gm_folder_write(&folder, "README.md", cases[i].card, strlen(cases[i].card));
         (void)snprintf(data, sizeof data, "%s%s", gm_folder_path(&folder, "."), cases[i].data);
         cr_assert_eq(gm_splits_survey(data, &training, &survey, &err),

@@ -42,8 +42,9 @@ static void fixture_close(struct place *place)
 static enum gm_status text_import(struct place *place, const char *name, enum gm_text_join join,
                                   struct gm_error *err)
 {
-    const struct gm_model_files model = {.tokenizer = place->tokenizer,
-                                         .end = gm_tokenizer_find(place->tokenizer, "<|end|>")};
+    const struct gm_model_files model = {
+        .tokenizer = place->tokenizer,
+        .end = gm_tokenizer_added_token_find(place->tokenizer, "<|end|>")};
     json_t *columns = place->columns != NULL ? json_loads(place->columns, 0, NULL) : NULL;
     const struct gm_text_rules rules = {
         .model = &model, .seq = SEQ, .join = join, .columns = columns};
@@ -112,7 +113,7 @@ Test(text, teaches_answers_and_not_questions)
 {
     struct place place = fixture_open();
     struct gm_error err = {0};
-    const uint32_t end = gm_tokenizer_find(place.tokenizer, "<|end|>");
+    const uint32_t end = gm_tokenizer_added_token_find(place.tokenizer, "<|end|>");
     file_put(
         &place, "a.jsonl",
         "{\"prompt\": \"qz\", \"completion\": \"xj\"}\n\n{\"prompt\":\"\",\"completion\":\"w\"}\n");
@@ -307,7 +308,7 @@ Test(text, of_preferences_has_a_pair_in_each_row)
 {
     struct place place = fixture_open();
     struct gm_error err = {0};
-    const uint32_t end = gm_tokenizer_find(place.tokenizer, "<|end|>");
+    const uint32_t end = gm_tokenizer_added_token_find(place.tokenizer, "<|end|>");
     const struct gm_model_files model = {.tokenizer = place.tokenizer, .end = end};
     const struct gm_text_rules rules = {
         .model = &model, .seq = SEQ, .pairs = true, .join = GM_JOIN_ALL};

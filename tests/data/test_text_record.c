@@ -110,7 +110,7 @@ static char *tokens_show(const struct place *place, const struct gm_sample_token
     bool learned = false;
     for (size_t i = 0; i < tokens->learned.size_bytes; i++) {
         const struct gm_bytes text =
-            gm_tokenizer_text(place->model.tokenizer, gm_load_u32(tokens->ids.data + 4 * i));
+            gm_tokenizer_token_text(place->model.tokenizer, gm_load_u32(tokens->ids.data + 4 * i));
         const bool turns = learned != (tokens->learned.data[i] != 0);
         learned ^= turns;
         at += snprintf(at, 32, "%s%.*s",
@@ -350,14 +350,14 @@ Test(text_record, pairs_share_their_prompt)
 }
 
 /* Returns whether a dataset with only this record gets a note that contains `text`. */
-static bool is_noted(const char *template, const char *record, const char *text)
+static bool record_note_contains(const char *template, const char *record, const char *text)
 {
     struct place place;
     struct gm_buf notes;
     fixture_open(&place, template, (struct gm_record_options){0});
     (void)record_encode_show(&place, record);
     gm_buf_init(&notes, SIZE_MAX);
-    gm_record_reader_notes(place.reader, &notes);
+    gm_record_reader_warnings_write(place.reader, &notes);
     gm_buf_append(&notes, "", 1);
     const bool found = strstr((const char *)notes.data, text) != NULL;
     gm_buf_fini(&notes);
@@ -373,8 +373,8 @@ Test(text_record, documents_go_to_a_template_that_writes_them)
     static const char record[] =
         "{'documents': [{'text': 'tides'}], 'messages': [" USER("q") "," ANSWER("a") "]}";
     CHECK("{{ documents[0].text }}" PLAIN, {record, "!tides<|start|>user"});
-    cr_expect(!is_noted("{{ documents[0].text }}" PLAIN, record, "documents"));
-    cr_expect(is_noted(PLAIN, record, "\"documents\""));
+    cr_expect(!record_note_contains("{{ documents[0].text }}" PLAIN, record, "documents"));
+    cr_expect(record_note_contains(PLAIN, record, "\"documents\""));
 }
 
 Test(text_record, nulls_that_a_schema_does_not_allow_are_removed)
@@ -385,8 +385,9 @@ Test(text_record, nulls_that_a_schema_does_not_allow_are_removed)
         "'messages': [" CALLING(CALL_OF("'a': null, 'b': null, 'default': null")) "]}";
     CHECK(TOOLS, {record, "!{\"name\": \"f\", \"parameters\": {\"properties\": {\"a\""},
           {record, "!\"default\": null}}}}]"}, {record, "!\"arguments\": {\"b\": null}"});
-    cr_expect(is_noted(TOOLS, record, "In 1 record, tools or tool calls had nulls"));
-    cr_expect(is_noted(TOOLS, CHAT(CALLING(CALL_OF("'a': null"))), "has a null argument"));
+    cr_expect(record_note_contains(TOOLS, record, "In 1 record, tools or tool calls had nulls"));
+    cr_expect(
+        record_note_contains(TOOLS, CHAT(CALLING(CALL_OF("'a': null"))), "has a null argument"));
 }
 
 Test(text_record, what_would_change_the_loss_is_honoured_or_refused)
@@ -407,14 +408,18 @@ Test(text_record, what_would_change_the_loss_is_honoured_or_refused)
 
 Test(text_record, doubtful_records_are_counted)
 {
-    cr_expect(is_noted(PLAIN, "{'prompt': 'q', 'completion': ' '}", "an answer is blank"));
-    cr_expect(is_noted(PLAIN, "{'instruction': 'q', 'output': ''}", "an answer is blank"));
-    cr_expect(!is_noted(TOOLS, CHAT(CALLING(CALL_OF(""))), "an answer is blank"));
-    cr_expect(is_noted(PLAIN, "{'instruction': 'q', 'input': 'NaN', 'output': 'a'}", "\"NaN\""));
     cr_expect(
-        is_noted(PLAIN, "{'instruction': 'q', 'output': 'a', 'text': 't'}", "{\"text\": null}"));
-    cr_expect(is_noted(PLAIN, CHAT(USER("q") "," ANSWER_WITH("why so", "'thinking': 'why'")),
-                       "messages[].reasoning_content"));
+        record_note_contains(PLAIN, "{'prompt': 'q', 'completion': ' '}", "an answer is blank"));
+    cr_expect(
+        record_note_contains(PLAIN, "{'instruction': 'q', 'output': ''}", "an answer is blank"));
+    cr_expect(!record_note_contains(TOOLS, CHAT(CALLING(CALL_OF(""))), "an answer is blank"));
+    cr_expect(record_note_contains(PLAIN, "{'instruction': 'q', 'input': 'NaN', 'output': 'a'}",
+                                   "\"NaN\""));
+    cr_expect(record_note_contains(PLAIN, "{'instruction': 'q', 'output': 'a', 'text': 't'}",
+                                   "{\"text\": null}"));
+    cr_expect(record_note_contains(PLAIN,
+                                   CHAT(USER("q") "," ANSWER_WITH("why so", "'thinking': 'why'")),
+                                   "messages[].reasoning_content"));
 }
 
 Test(text_record, mapped_and_filled_fields_decide_the_format)
@@ -440,12 +445,12 @@ Test(text_record, unread_fields_and_the_end_of_turns_are_told)
     struct gm_buf notes;
     fixture_open(&place, THINKS, (struct gm_record_options){0});
     (void)record_encode_show(&place, "{'text': 'a', 'id': 1, 'empty': null}");
-    cr_assert_eq(gm_record_reader_turn_end(place.reader), GM_TOKEN_NONE);
+    cr_assert_eq(gm_record_reader_turn_end_token(place.reader), GM_TOKEN_NONE);
     (void)record_encode_show(&place, "{'text': 'a', 'id': 2}");
     (void)record_encode_show(&place, TWO_TURNS("'name': 'n', 'thinking': 'why'"));
-    cr_assert_eq(gm_record_reader_turn_end(place.reader), 259);
+    cr_assert_eq(gm_record_reader_turn_end_token(place.reader), 259);
     gm_buf_init(&notes, SIZE_MAX);
-    gm_record_reader_notes(place.reader, &notes);
+    gm_record_reader_warnings_write(place.reader, &notes);
     gm_buf_append(&notes, "", 1);
     cr_assert_str_eq(
         (const char *)notes.data,

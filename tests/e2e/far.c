@@ -71,7 +71,7 @@ static int device_open(const char *host)
 
 /* Decides at random whether to drop a packet. A fixed seed is enough, since timing makes every run
    differ anyway. */
-static bool is_lost(unsigned long loss_percent)
+static bool should_drop_packet(unsigned long loss_percent)
 {
     static uint32_t state = 1;
     state = state * 1664525u + 1013904223u;
@@ -84,7 +84,7 @@ static void packet_enqueue(int fd, int from, uint64_t delay_ms, unsigned long lo
     uint8_t lost[PACKET_BYTES];
     const bool room = count < PACKETS_MAX;
     ssize_t size = read(fd, room ? packet->bytes : lost, PACKET_BYTES);
-    if (size <= 0 || !room || cut || is_lost(loss_percent))
+    if (size <= 0 || !room || cut || should_drop_packet(loss_percent))
         return;
     packet->due_ms = now_ms() + delay_ms;
     packet->from = from;

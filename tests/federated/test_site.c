@@ -172,7 +172,7 @@ Test(site, ten_records_are_one_person)
         cr_assert_eq(set->first[p + 1] - set->first[p], 1);
         cr_assert_eq(set->order[set->first[p]], p + HOSPITAL_RECORDS - 1);
     }
-    cr_assert_eq(gm_card_people(&set->card), HOSPITAL_PEOPLE);
+    cr_assert_eq(gm_card_people_count(&set->card), HOSPITAL_PEOPLE);
     hospital_close(&hospital);
     gm_folder_free(&folder);
 }

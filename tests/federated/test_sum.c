@@ -38,7 +38,8 @@ static void group_open(struct group *group, enum gm_secagg_version version)
         gm_key_from_seed(&group->keys[i], seed);
         group->public_keys[i] = group->keys[i].public_key;
         group->shares[i] = calloc(SITES, gm_secagg_shares_bytes(SITES));
-        group->help[i] = calloc(gm_secagg_help_rows(SITES, version), gm_secagg_help_bytes(SITES));
+        group->help[i] =
+            calloc(gm_secagg_unmask_row_count(SITES, version), gm_secagg_unmask_row_bytes(SITES));
         for (uint32_t j = 0; j < NUMBERS; j++)
             group->numbers[i][j] = i * 1000003u - j * j * 65537u;
     }
@@ -72,7 +73,8 @@ static void group_shares_reveal(struct group *group, unsigned helps, uint8_t rou
     for (uint32_t i = 0; i < SITES; i++) {
         const struct gm_task_secagg sum = secagg_params_of(group, i, round);
         memset(group->help[i], 0,
-               gm_secagg_help_rows(SITES, group->version) * gm_secagg_help_bytes(SITES));
+               gm_secagg_unmask_row_count(SITES, group->version) *
+                   gm_secagg_unmask_row_bytes(SITES));
         if (helps >> i & 1)
             cr_assert_eq(gm_secagg_shares_reveal(&sum, &group->keys[i],
                                                  (const uint8_t *const *)group->shares,
@@ -161,18 +163,19 @@ Test(site_sum, what_was_changed_is_noticed)
     group_mask(&group, all, 1);
     group.shares[2][4 * row + 5] ^= 1;
     group_shares_reveal(&group, all, 1);
-    cr_assert_eq(memcmp(group.help[4] + 2 * gm_secagg_help_bytes(SITES) + (size_t)2 * sizeof zeros,
-                        zeros, sizeof zeros),
-                 0);
+    cr_assert_eq(
+        memcmp(group.help[4] + 2 * gm_secagg_unmask_row_bytes(SITES) + (size_t)2 * sizeof zeros,
+               zeros, sizeof zeros),
+        0);
     cr_assert(group_unmask(&group, all));
     /* A site corrupts a share that it reveals, so unmasking must fail. */
-    group.help[1][gm_secagg_help_bytes(SITES) + GM_SECAGG_SECRET_BYTES] ^= 1;
+    group.help[1][gm_secagg_unmask_row_bytes(SITES) + GM_SECAGG_SECRET_BYTES] ^= 1;
     cr_assert(!group_unmask(&group, all));
     /* Shares that are replayed from another round are not accepted. */
     group_shares_reveal(&group, all, 2);
     for (uint32_t i = 0; i < SITES; i++)
-        cr_assert_eq(memcmp(group.help[0] + i * gm_secagg_help_bytes(SITES), zeros, sizeof zeros),
-                     0);
+        cr_assert_eq(
+            memcmp(group.help[0] + i * gm_secagg_unmask_row_bytes(SITES), zeros, sizeof zeros), 0);
     cr_assert(!group_unmask(&group, all));
     group_close(&group);
 }
@@ -192,7 +195,7 @@ Test(site_sum, help_says_one_thing_or_the_other)
     for (uint32_t i = 0; i < SITES; i++) {
         for (uint32_t j = 0; j < SITES; j++) {
             const uint8_t *said =
-                group.help[0] + i * gm_secagg_help_bytes(SITES) + j * sizeof zeros;
+                group.help[0] + i * gm_secagg_unmask_row_bytes(SITES) + j * sizeof zeros;
             const bool due = (came >> i & 1) && (i == j || !(came >> j & 1));
             cr_assert_eq(memcmp(said, zeros, sizeof zeros) != 0, due, "%u of %u", j, i);
         }
@@ -214,7 +217,7 @@ Test(site_sum, version_2_notices_what_was_changed)
     static const size_t rows[] = {0, SITES, SITES + 1};
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         group_shares_reveal(&group, all, 1);
-        group.help[1][rows[i] * gm_secagg_help_bytes(SITES)] ^= 1;
+        group.help[1][rows[i] * gm_secagg_unmask_row_bytes(SITES)] ^= 1;
         cr_assert(!group_unmask(&group, all), "row %zu", rows[i]);
     }
     /* A site refuses to help unmask results that are replayed from another round. */
@@ -251,7 +254,7 @@ static int self_masks_revealed(enum gm_secagg_version version, unsigned dropped)
             const uint8_t own[GM_STREAM_KEY_BYTES] = {1, (uint8_t)i}; /* as in group_mask */
             struct gm_stream stream;
             for (uint32_t j = 0; j < LEAST; j++)
-                memcpy(shares[j], group.help[j] + i * (gm_secagg_help_bytes(SITES) + SECRET),
+                memcpy(shares[j], group.help[j] + i * (gm_secagg_unmask_row_bytes(SITES) + SECRET),
                        SECRET);
             gm_shamir_combine(shares[0], numbers, LEAST, seed);
             /* In the site's random stream, this seed comes after the Shamir polynomials of the

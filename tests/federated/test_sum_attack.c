@@ -15,7 +15,7 @@ struct row {
     uint8_t print[GM_HASH_SIZE]; /* The hash of the seed shared with that peer. */
 };
 
-static struct gm_hash rows_put(struct federation *f, struct row rows[static SITES])
+static struct gm_hash share_rows_store(struct federation *f, struct row rows[static SITES])
 {
     const struct gm_tensor tensor = {gm_secagg_shares_desc(SITES), rows};
     struct gm_hash root;
@@ -43,9 +43,9 @@ static enum gm_status reordered_shares_request(struct federation *f, uint32_t vi
     forged[last][last].print[0] = 1;
     for (uint32_t i = 0; i < SITES; i++) {
         task.sum.keys[(i + turn) % SITES] = f->house.job.recipe.keys[i];
-        task.inputs[i].root = rows_put(f, forged[i]);
+        task.inputs[i].root = share_rows_store(f, forged[i]);
     }
-    const size_t size_bytes = gm_secagg_help_rows(SITES, task.sum.version) * sizeof help[0];
+    const size_t size_bytes = gm_secagg_unmask_row_count(SITES, task.sum.version) * sizeof help[0];
     GM_TRY(federation_task_run(f, f->sites[helper], task, &f->help[helper]));
     federation_outputs_read(f, f->help[helper].outputs, 1, help, size_bytes);
     memcpy(out, help[place], sizeof help[place]);

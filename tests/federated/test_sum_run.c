@@ -11,7 +11,7 @@
 
 /* Unmasks the step's sum, and returns how many people it covers. `largest` receives its largest
    magnitude. */
-static uint32_t sum_take(struct federation *f, uint32_t step, float *largest)
+static uint32_t step_sum_unmask(struct federation *f, uint32_t step, float *largest)
 {
     float sum[WEIGHTS] = {0};
     const uint32_t people = federation_sum(f, step, sum);
@@ -52,17 +52,17 @@ static void sums_check(const char *policy, enum gm_secagg_version version)
         const unsigned came = step == 0 ? EVERYBODY : EVERYBODY & ~(1U << (step - 1));
         federation_level_run(&f, step, 0, came);
         federation_level_run(&f, step, 1, came);
-        cr_assert_eq(sum_take(&f, step, &largest), PEOPLE * (step == 0 ? SITES : SITES - 1));
+        cr_assert_eq(step_sum_unmask(&f, step, &largest), PEOPLE * (step == 0 ? SITES : SITES - 1));
         cr_assert(largest > 0 && largest < most, "%g", largest);
     }
     /* One site drops out after sending its masked result, which still counts in the sum. */
     federation_level_run(&f, 4, 0, EVERYBODY);
     federation_level_run(&f, 4, 1, 5);
-    cr_assert_eq(sum_take(&f, 4, &largest), PEOPLE * SITES);
+    cr_assert_eq(step_sum_unmask(&f, 4, &largest), PEOPLE * SITES);
     cr_assert(largest > 0 && largest < most, "%g", largest);
     /* If two sites drop out, nothing is unmasked, and the job goes on. */
     federation_level_run(&f, 4, 1, 4);
-    cr_assert_eq(sum_take(&f, 4, &largest), 0);
+    cr_assert_eq(step_sum_unmask(&f, 4, &largest), 0);
     cr_assert_eq(largest, 0);
     federation_close(&f);
 }
@@ -206,11 +206,11 @@ Test(site_sum_run, a_job_runs_again_after_a_site_has_added_its_data_anew)
     f.house.job.recipe.sites[2] = gm_card_root(&card);
     federation_level_run(&f, 0, 0, EVERYBODY);
     federation_level_run(&f, 0, 1, EVERYBODY);
-    cr_assert_eq(sum_take(&f, 0, &largest), PEOPLE * SITES);
+    cr_assert_eq(step_sum_unmask(&f, 0, &largest), PEOPLE * SITES);
     federation_close(&f);
 }
 
-static void peers_check(const char *policy)
+static void bad_peer_refusals_check(const char *policy)
 {
     const uint8_t seed[GM_KEY_SIZE] = {99};
     struct federation f;
@@ -238,8 +238,8 @@ static void peers_check(const char *policy)
 
 Test(site_sum_run, nothing_leaves_but_for_distinct_peers_of_the_policy)
 {
-    peers_check("");
-    peers_check(ALLOW_V1);
+    bad_peer_refusals_check("");
+    bad_peer_refusals_check(ALLOW_V1);
 }
 
 Test(site_sum_run, the_broker_cannot_pick_a_few_of_many_peers)
@@ -275,11 +275,11 @@ Test(site_sum_run, an_upgrade_ends_version_1_and_gives_nothing_back)
     struct federation f;
     federation_open(&f, ALLOW_V1 ", \"steps\": 4");
     federation_level_run(&f, 0, 0, EVERYBODY);
-    cr_assert(gm_site_dataset_warning(&f.sites[0]->sets[0], "w", warning));
+    cr_assert(gm_site_dataset_needs_upgrade(&f.sites[0]->sets[0], "w", warning));
     cr_assert_not_null(strstr(warning, "gradmill data upgrade a --dir w"), "%s", warning);
     cr_assert_eq(gm_site_dataset_upgrade(federation_path(&f, 0, ""), "a", &f.err), GM_OK);
     federation_restart(&f);
-    cr_assert(!gm_site_dataset_warning(&f.sites[0]->sets[0], "w", warning));
+    cr_assert(!gm_site_dataset_needs_upgrade(&f.sites[0]->sets[0], "w", warning));
     cr_assert_eq(f.sites[0]->budgets[0].ledger.budget.steps, 2);
     task_refusal_expect(&f, 0, federation_task(&f, 0, 1, 0), "refuses version 1");
     task_refusal_expect(&f, 0, federation_task(&f, 1, 0, 0), "refuses version 1");

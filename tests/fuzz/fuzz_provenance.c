@@ -34,7 +34,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
         return 0;
     }
     record_round_trip(&record);
-    status = gm_provenance_merge(&record, true, &err);
+    status = gm_provenance_mark_merged(&record, true, &err);
     char *text = gm_provenance_dump(record.root);
     assert(status == GM_OK && text != NULL);
     status = gm_provenance_parse((struct gm_bytes){(uint8_t *)text, strlen(text)}, &again, &err);

@@ -19,7 +19,8 @@ static void file_put(const struct gm_folder *folder, const char *name)
 }
 
 /* Creates a model's files under `cache`, laid out as a Hugging Face download leaves them. */
-static void model_put(const struct gm_folder *folder, const char *cache, const char *model)
+static void cached_model_create(const struct gm_folder *folder, const char *cache,
+                                const char *model)
 {
     char path[256];
     static const char *const files[] = {"refs/main", "snapshots/5ee1/config.json",
@@ -53,10 +54,10 @@ static void found_in_cache_expect(const struct gm_folder *home, const char *cach
 Test(hub, a_model_is_found_where_the_variables_say)
 {
     struct gm_folder home = gm_folder_new();
-    model_put(&home, ".cache/huggingface/hub", "models--org--some.model");
-    model_put(&home, "xdg/huggingface/hub", "models--org--some.model");
-    model_put(&home, "mine/hub", "models--org--some.model");
-    model_put(&home, "models", "models--gpt2");
+    cached_model_create(&home, ".cache/huggingface/hub", "models--org--some.model");
+    cached_model_create(&home, "xdg/huggingface/hub", "models--org--some.model");
+    cached_model_create(&home, "mine/hub", "models--org--some.model");
+    cached_model_create(&home, "models", "models--gpt2");
     variables_clear();
     (void)setenv("HOME", home.path, 1);
     found_in_cache_expect(&home, "/.cache/", "org/some.model");
@@ -81,7 +82,7 @@ Test(hub, what_is_not_here_is_named_with_its_command)
     cr_assert_null(folder);
 
     /* A ref that is a path instead of a commit is refused, and so is a snapshot without weights. */
-    model_put(&home, ".", "models--org--name");
+    cached_model_create(&home, ".", "models--org--name");
     gm_folder_write(&home, "models--org--name/refs/main", "../snapshots/5ee1", 17);
     cr_assert_eq(gm_hub_find("org/name", &folder, &err), GM_NOT_FOUND);
     gm_folder_write(&home, "models--org--name/refs/main", "5ee1\n", 5);

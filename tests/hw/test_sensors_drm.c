@@ -6,7 +6,7 @@
 
 #define HWMON CARD "hwmon/hwmon3/"
 
-static void amd_fill(const struct machine *m)
+static void amd_sensor_files_write(const struct machine *m)
 {
     file_printf(m, HWMON "name", "amdgpu\n");
     file_printf(m, HWMON "temp1_input", "67000\n");
@@ -21,7 +21,7 @@ static void amd_fill(const struct machine *m)
 Test(sensors_drm, an_amd_card_is_read_and_a_sensor_that_fails_is_missing)
 {
     struct machine m = machine_new("amdgpu");
-    amd_fill(&m);
+    amd_sensor_files_write(&m);
     const struct gm_sensors_reading *r = sensors_tick(&m);
     cr_assert_str_eq(gm_sensors_source(m.sensors), "amdgpu");
     cr_assert(r->has_temperature && r->temperature_mc == 67000);
@@ -79,7 +79,7 @@ Test(sensors_drm, a_suspended_card_is_not_woken_and_keeps_the_sensors_that_it_ha
                                          HWMON "freq1_input", CARD "gpu_busy_percent"};
     struct machine m = machine_new("amdgpu");
     char events[4096];
-    amd_fill(&m);
+    amd_sensor_files_write(&m);
     file_printf(&m, CARD "power/runtime_status", "suspended\n");
     const int watch = inotify_init1(IN_NONBLOCK);
     for (size_t i = 0; i < sizeof waking / sizeof *waking; i++)
@@ -102,7 +102,7 @@ Test(sensors_drm, a_driver_that_is_loaded_later_is_found)
     struct machine m = machine_new(NULL);
     cr_assert(!sensors_tick(&m)->has_temperature);
     symlink_put(&m, CARD "driver", "../../../bus/pci/drivers/amdgpu");
-    amd_fill(&m);
+    amd_sensor_files_write(&m);
     for (int i = 0; i < 5; i++)
         sensors_tick(&m);
     cr_assert(m.reading.has_temperature && m.reading.temperature_mc == 67000);

@@ -14,8 +14,8 @@ Test(tensor_cores, add_as_was_published)
         const gm_u32 want = gm_f32_bits(gm_f32_canonical(gm_bits_f32(v->after)));
         float rows[2][GM_TC_VECTOR_TERMS];
         gm_tc_vector_rows(v, rows);
-        const float step =
-            gm_tc_add(rows[0] + GM_TC_TERMS, rows[1] + GM_TC_TERMS, v->tc, gm_bits_f32(v->before));
+        const float step = gm_tc_dot_accumulate(rows[0] + GM_TC_TERMS, rows[1] + GM_TC_TERMS, v->tc,
+                                                gm_bits_f32(v->before));
         cr_assert_eq(gm_f32_bits(gm_f32_canonical(step)), want, "vector %d", i);
         /* Also check the vector as a whole dot product, which is how a device is tested with it. */
         const float product = gm_tc_dot(rows[0], 1, rows[1], 1, GM_TC_VECTOR_TERMS, v->tc);
@@ -67,7 +67,8 @@ static float random_float(gm_u64 stream, gm_u64 index, gm_u32 odd)
 
 enum { ROWS = 7, PANELS = 2, COLUMNS = PANELS * GM_TC_COLUMNS, TERMS_MAX = 200 };
 
-/* Computes element (row, column) of a tile with gm_tc_add(), using zeros for missing terms. */
+/* Computes element (row, column) of a tile with gm_tc_dot_accumulate(), using zeros for missing
+ * terms. */
 static float reference_element(const struct gm_tc_tile *t, size_t row, size_t column, float sum)
 {
     for (size_t k = 0; k < t->k_count; k += GM_TC_TERMS) {
@@ -81,12 +82,12 @@ static float reference_element(const struct gm_tc_tile *t, size_t row, size_t co
             a[i] = gm_tc_operand(x);
             b[i] = gm_tc_operand(y);
         }
-        sum = gm_tc_add(a, b, t->tc, sum);
+        sum = gm_tc_dot_accumulate(a, b, t->tc, sum);
     }
     return sum;
 }
 
-static void expect_tile(gm_u64 seed)
+static void random_tile_check(gm_u64 seed)
 {
     static const gm_u32 odds[] = {0, 2, 6, 100};
     static float a[ROWS * TERMS_MAX], b[COLUMNS * TERMS_MAX];
@@ -135,7 +136,7 @@ static void expect_tile(gm_u64 seed)
 Test(tensor_cores, tiles_of_the_processor_have_the_bits_of_the_plain_form)
 {
     for (gm_u64 seed = 0; seed < 600; seed++)
-        expect_tile(seed);
+        random_tile_check(seed);
 }
 
 /* This shows why results stay in f32 (docs/adr/0010). A GPU that accumulates like the other kind of

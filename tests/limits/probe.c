@@ -22,7 +22,7 @@ static int desktop_run(const struct gm_log *log)
     struct gm_error err = {0};
     if (gm_stop_start(&stop, (struct gm_stop_calls){0}, &err) != GM_OK)
         return 1;
-    const enum gm_status status = gm_desktop_report(&stop.asked, log, &err);
+    const enum gm_status status = gm_desktop_idle_reporter_run(&stop.asked, log, &err);
     gm_stop_end(&stop);
     if (status != GM_OK)
         (void)fprintf(stderr, "%s\n", err.text);

@@ -1,5 +1,5 @@
 /* Tests which condition `gradmill top` shows for a device, given real decisions of
-   gm_limits_step(). */
+   gm_limits_evaluate(). */
 #include <string.h>
 
 #include "gm_test.h"
@@ -13,7 +13,8 @@ static struct gm_condition condition_after_step(struct gm_limits limits,
     struct gm_limits_state state = {.limits = limits};
     struct gm_limits_order order;
     readings.now_ms = 1000;
-    gm_limits_step(&state, &(struct gm_limits_event){.kind = GM_LIMITS_LOOK}, &readings, &order);
+    gm_limits_evaluate(&state, &(struct gm_limits_event){.kind = GM_LIMITS_LOOK}, &readings,
+                       &order);
     return gm_device_condition_find(&order, &look, 0);
 }
 

@@ -36,7 +36,7 @@ static struct day fixture_new(struct gm_limits limits)
 static void event_send(struct day *day, enum gm_limits_event_kind kind, uint64_t for_ms)
 {
     const struct gm_limits_event event = {.kind = kind, .for_ms = for_ms};
-    gm_limits_step(&day->state, &event, &day->readings, &day->order);
+    gm_limits_evaluate(&day->state, &event, &day->readings, &day->order);
 }
 
 static void time_advance(struct day *day, uint64_t ms)

@@ -136,14 +136,15 @@ static void order_ignore(void *ctx, const struct gm_limits_order *order)
 }
 
 /* Expects the worker to wait for a reason that contains `why`, or to work if `why` is NULL. */
-static void order_expect(const struct gm_folder *root, struct gm_limits limits, const char *why)
+static void wait_reason_expect(const struct gm_folder *root, struct gm_limits limits,
+                               const char *why)
 {
     const struct gm_keeper_config config = {
         .limits = limits, .root = root->path, .look = readings_skip, .order = order_ignore};
     struct gm_keeper *keeper;
     struct gm_limits_order order;
     cr_assert_eq(gm_keeper_start(&config, &keeper, NULL), GM_OK);
-    gm_keeper_order(keeper, &order);
+    gm_keeper_order_get(keeper, &order);
     gm_keeper_stop(keeper);
     cr_assert_eq(order.word == GM_LIMITS_WORK, why == NULL, "%s", order.why);
     cr_assert(why == NULL || strstr(order.why, why) != NULL, "%s", order.why);
@@ -155,16 +156,16 @@ Test(limits_read, under_wsl_a_quiet_linux_does_not_mean_that_the_owner_is_away)
     struct gm_folder root = gm_folder_new();
     terminal_put(&root, "dev/pts/0", NOW_S - 8);
     text_file_put(&root, "proc/sys/kernel/osrelease", "6.1.0-18-amd64\n");
-    order_expect(&root, idle_limit, NULL);
-    order_expect(&root, alone, NULL);
+    wait_reason_expect(&root, idle_limit, NULL);
+    wait_reason_expect(&root, alone, NULL);
     text_file_put(&root, "proc/sys/kernel/osrelease", "5.15.167.4-microsoft-standard-WSL2\n");
-    order_expect(&root, idle_limit,
-                 "--idle cannot see Windows: use --schedule or gradmill pause instead");
-    order_expect(&root, alone, "--gpu-alone cannot see Windows");
-    order_expect(&root, (struct gm_limits){0}, NULL);
+    wait_reason_expect(&root, idle_limit,
+                       "--idle cannot see Windows: use --schedule or gradmill pause instead");
+    wait_reason_expect(&root, alone, "--gpu-alone cannot see Windows");
+    wait_reason_expect(&root, (struct gm_limits){0}, NULL);
     text_file_put(&root, "proc/sys/kernel/osrelease", "6.6.0-custom\n");
     text_file_put(&root, "dev/dxg", "");
-    order_expect(&root, idle_limit, "cannot see Windows");
+    wait_reason_expect(&root, idle_limit, "cannot see Windows");
     gm_folder_free(&root);
 }
 
@@ -178,15 +179,15 @@ static struct gm_keeper *two_device_keeper_open(const struct gm_folder *root,
     cr_assert_eq(gm_keeper_start(&config, &keeper, NULL), GM_OK);
     cr_assert_eq(gm_keeper_watch(keeper, &other, "other", NULL), GM_OK);
     cr_assert_eq(gm_keeper_watch(keeper, &cpu, "cpu", NULL), GM_OK);
-    gm_keeper_tell(keeper, (struct gm_limits_event){.kind = GM_LIMITS_LOOK});
+    gm_keeper_event_apply(keeper, (struct gm_limits_event){.kind = GM_LIMITS_LOOK});
     return keeper;
 }
 
 /* Expects the device to be paused for a reason that contains `why`, or to work if `why` is NULL. */
-static void device_expect(struct gm_keeper *keeper, uint32_t device, const char *why)
+static void device_pause_expect(struct gm_keeper *keeper, uint32_t device, const char *why)
 {
     struct gm_limits_order own;
-    gm_keeper_device_order(keeper, device, &own);
+    gm_keeper_device_order_get(keeper, device, &own);
     cr_assert_eq(own.still, why != NULL, "%s", own.why);
     cr_assert(why == NULL || strstr(own.why, why) != NULL, "%s", own.why);
 }
@@ -200,9 +201,9 @@ Test(limits_read, a_device_without_a_sensor_stops_alone_and_a_hot_one_cools)
         text_file_put(&root, "sys/class/hwmon/hwmon0/temp1_input", hot ? "99000\n" : "50000\n");
         struct gm_keeper *keeper =
             two_device_keeper_open(&root, (struct gm_limits){.temperature_mc = 80000});
-        device_expect(keeper, 0, "cannot read the temperature");
-        device_expect(keeper, 1, hot ? "cooling down from 99" : NULL);
-        gm_keeper_order(keeper, &whole);
+        device_pause_expect(keeper, 0, "cannot read the temperature");
+        device_pause_expect(keeper, 1, hot ? "cooling down from 99" : NULL);
+        gm_keeper_order_get(keeper, &whole);
         cr_assert(whole.word == GM_LIMITS_WORK && whole.still == hot, "%s", whole.why);
         gm_keeper_stop(keeper);
     }
@@ -215,14 +216,14 @@ Test(limits_read, a_pause_stops_only_the_device_concerned)
     struct gm_keeper *keeper = two_device_keeper_open(&root, (struct gm_limits){0});
     struct gm_limits_order whole;
     for (uint32_t i = 0; i < 2; i++) {
-        gm_keeper_tell_device(keeper, i, (struct gm_limits_event){.kind = GM_LIMITS_PAUSE});
-        device_expect(keeper, 0, "paused");
-        device_expect(keeper, 1, i == 1 ? "paused" : NULL);
-        gm_keeper_order(keeper, &whole);
+        gm_keeper_device_event_apply(keeper, i, (struct gm_limits_event){.kind = GM_LIMITS_PAUSE});
+        device_pause_expect(keeper, 0, "paused");
+        device_pause_expect(keeper, 1, i == 1 ? "paused" : NULL);
+        gm_keeper_order_get(keeper, &whole);
         cr_assert_eq(whole.still, i == 1);
     }
-    gm_keeper_tell(keeper, (struct gm_limits_event){.kind = GM_LIMITS_RESUME});
-    gm_keeper_order(keeper, &whole);
+    gm_keeper_event_apply(keeper, (struct gm_limits_event){.kind = GM_LIMITS_RESUME});
+    gm_keeper_order_get(keeper, &whole);
     cr_assert(!whole.still);
     gm_keeper_stop(keeper);
     gm_folder_free(&root);

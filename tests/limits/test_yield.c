@@ -17,8 +17,9 @@ static enum gm_limits_answer usage_sample_feed(struct card *card, struct gm_yiel
 {
     const struct gm_yield_use uses[] = {{GM_YIELD_DESKTOP, MIB(700), 8, "compositor"}, use};
     card->now_ms += card->every_ms;
-    return gm_yield_step(&card->state, &(struct gm_yield_look){card->now_ms, card->blind, uses,
-                                                               card->blind ? 0 : 2});
+    return gm_yield_decision_update(
+        &card->state,
+        &(struct gm_yield_look){card->now_ms, card->blind, uses, card->blind ? 0 : 2});
 }
 
 static struct card idle_card_new(uint64_t every_ms)

@@ -64,8 +64,8 @@ static bool inputs_check(struct gm_sim *sim, const struct gm_machine *machine,
     return true;
 }
 
-static bool lies_about(const struct gm_sim *sim, size_t index, const struct gm_task *task,
-                       const struct gm_program *program)
+static bool will_lie_about_task(const struct gm_sim *sim, size_t index, const struct gm_task *task,
+                                const struct gm_program *program)
 {
     const struct gm_machine *machine = &sim->market.machines[index];
     const struct gm_sim_options *options = &sim->options;
@@ -123,7 +123,7 @@ void gm_sim_task_conduct(void *ctx, uint32_t index, const struct gm_task *task, 
         .status = inputs_check(sim, machine, lease, task) ? GM_OK : GM_NOT_FOUND};
     if (!gm_sim_help_note(sim, index, task))
         conduct->status = GM_REFUSED;
-    const bool lies = lies_about(sim, index / 2, task, hand->program);
+    const bool lies = will_lie_about_task(sim, index / 2, task, hand->program);
     if (lies)
         lie_choose(sim, index, conduct);
     if (index < 2 && !by_cpu && task->profile == GM_PROFILE_EXACT && lease != NULL &&
@@ -168,7 +168,7 @@ static bool replays_replica(const struct gm_worker *worker)
            gm_worker_running(worker).purpose == GM_SEGMENT_REPLAY;
 }
 
-static void game_start(struct gm_sim *sim, size_t index)
+static void owner_game_maybe_start(struct gm_sim *sim, size_t index)
 {
     enum { GAME_MS = 20000 };
     struct gm_market_sim *market = &sim->market;
@@ -197,7 +197,7 @@ void gm_sim_workers_disturb(struct gm_sim *sim)
             sim->lid_count++;
         }
         sim->at = machine->at;
-        game_start(sim, i);
+        owner_game_maybe_start(sim, i);
         const bool runs = machine->hands[0].worker != NULL;
         if (runs && gm_sim_chance(sim, options->kill_ppm))
             process_fault_apply(sim, i, GM_SIM_LID_KILLS);

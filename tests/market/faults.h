@@ -265,11 +265,11 @@ static inline uint64_t gm_faults_random_below(struct gm_faults *faults, uint64_t
 char *gm_faults_path(const struct gm_faults *faults, const char *name,
                      char out[static GM_FAULTS_PATH_SIZE]);
 /* Both kill the broker if it runs, and start it. The simulator calls gm_faults_open() after a
-   crash, while gm_faults_start() is a deliberate restart. */
+   crash, while gm_faults_broker_start() is a deliberate restart. */
 void gm_faults_open(struct gm_faults *faults);
-void gm_faults_start(struct gm_faults *faults);
+void gm_faults_broker_start(struct gm_faults *faults);
 /* Stops the broker cleanly, so that ledger.db and the transparency log are complete. */
-void gm_faults_stop(struct gm_faults *faults);
+void gm_faults_broker_stop(struct gm_faults *faults);
 void gm_faults_commit_record(struct gm_faults *faults);
 /* Passes the pending transactions to the thread that writes ledger.db. */
 void gm_faults_ledger_write(struct gm_faults *faults);
@@ -277,7 +277,7 @@ void gm_faults_ledger_lose(struct gm_faults *faults);
 void gm_faults_backup(struct gm_faults *faults);
 void gm_faults_restore(struct gm_faults *faults, size_t backup);
 /* Makes the database's replica lag: it receives nothing from now on. */
-void gm_faults_lag_begin(struct gm_faults *faults);
+void gm_faults_replica_lag_begin(struct gm_faults *faults);
 /* What happens to the active broker in a database failover. These are the rows of the table under
    "PostgreSQL failover" in docs/reference/broker.md. */
 enum gm_faults_failover {
@@ -287,9 +287,9 @@ enum gm_faults_failover {
     GM_FAULTS_STANDBY, /* The standby broker takes over, until gm_faults_standby_end(). */
 };
 /* Promotes the database's replica. Blobs that only the replica refers to are missing until
-   gm_faults_blobs_return() is called. */
+   gm_faults_blobs_restore() is called. */
 void gm_faults_failover(struct gm_faults *faults, enum gm_faults_failover how);
-void gm_faults_blobs_return(struct gm_faults *faults);
+void gm_faults_blobs_restore(struct gm_faults *faults);
 void gm_faults_standby_end(struct gm_faults *faults);
 void gm_faults_disk_fini(struct gm_faults *faults);
 
@@ -311,8 +311,8 @@ bool gm_faults_clients_finished(const struct gm_faults *faults);
 void gm_faults_observe(struct gm_faults *faults, const struct gm_broker_event *event);
 /* Notes that the broker is unreachable for the next `away_ms`, which must not make any worker
    late. */
-void gm_faults_absence_note(struct gm_faults *faults, uint64_t away_ms);
-void gm_faults_branch(struct gm_faults *faults, uint64_t from, bool forks);
+void gm_faults_downtime_record(struct gm_faults *faults, uint64_t away_ms);
+void gm_faults_history_branch_add(struct gm_faults *faults, uint64_t from, bool forks);
 bool gm_faults_is_ancestor(const struct gm_faults *faults, uint64_t moment, uint64_t later);
 /* Returns whether the broker's present state descends from its state at event number `moment`, so
    that no rollback has undone that event. */
@@ -342,7 +342,7 @@ void gm_faults_invariants_check(struct gm_faults *faults);
 void gm_faults_report_check(struct gm_faults *faults, struct gm_faults_job *job,
                             const struct gm_msg_job_info *info);
 /* Returns whether two keys that are not banned have signed the same forged result in this job. */
-bool gm_faults_lie_is_seconded(const struct gm_faults *faults, size_t job);
+bool gm_faults_has_lie_by_two_keys(const struct gm_faults *faults, size_t job);
 /* Checks after every event that no honest worker has lost trust or verified work because of
    another. */
 void gm_faults_trust_check(struct gm_faults *faults);

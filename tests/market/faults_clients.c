@@ -33,7 +33,7 @@ static struct gm_message *command_add(struct gm_faults *faults, const struct gm_
 
 /* Encodes the newest command's number in an amount, so that the test oracle can recognize the
    command's ledger postings. */
-static uint64_t amount_mark(const struct gm_faults *faults, uint64_t nano)
+static uint64_t amount_tag_with_command(const struct gm_faults *faults, uint64_t nano)
 {
     return (nano / GM_FAULTS_COMMANDS_MAX + 1) * GM_FAULTS_COMMANDS_MAX + faults->command_count;
 }
@@ -42,7 +42,7 @@ static void credit_add(struct gm_faults *faults, const struct gm_key *to, uint64
 {
     struct gm_msg_credit *credit =
         &command_add(faults, &faults->sim->market.key, SIZE_MAX, GM_MESSAGE_CREDIT)->credit;
-    *credit = (struct gm_msg_credit){.nano = amount_mark(faults, nano), .out = out};
+    *credit = (struct gm_msg_credit){.nano = amount_tag_with_command(faults, nano), .out = out};
     memcpy(credit->key, to->public_key.bytes, GM_KEY_BYTES);
     gm_sim_random_bytes(faults->sim, credit->request, GM_ID_BYTES);
 }
@@ -144,7 +144,7 @@ void gm_faults_money_command_add(struct gm_faults *faults)
         break;
     case 2: {
         struct gm_msg_bond *bond = &command_add(faults, worker, SIZE_MAX, GM_MESSAGE_BOND)->bond;
-        *bond = (struct gm_msg_bond){.nano = amount_mark(faults, 0)};
+        *bond = (struct gm_msg_bond){.nano = amount_tag_with_command(faults, 0)};
         gm_sim_random_bytes(sim, bond->request, GM_ID_BYTES);
         break;
     }
@@ -159,21 +159,22 @@ void gm_faults_money_command_add(struct gm_faults *faults)
 /* ---- buyers ---- */
 
 /* Returns a random budget between half and twice the job's estimated cost. */
-static uint64_t budget_draw(struct gm_faults *faults, size_t buyer)
+static uint64_t random_budget_nano(struct gm_faults *faults, size_t buyer)
 {
     const struct gm_lab *lab = &faults->sim->options.labs[buyer];
     const uint64_t flops = (uint64_t)gm_cost_job_flops(&lab->recipe, &lab->programs);
     uint64_t rest = 0;
     const uint64_t nano = gm_cost_nano(flops, faults->sim->options.price, &rest);
     return nano == 0 ? 0
-                     : amount_mark(faults, nano / 2 + gm_faults_random_below(faults, nano * 3 / 2));
+                     : amount_tag_with_command(
+                           faults, nano / 2 + gm_faults_random_below(faults, nano * 3 / 2));
 }
 
 static void submit_add(struct gm_faults *faults, size_t buyer)
 {
     struct gm_msg_submit *submit =
         &command_add(faults, &faults->buyers[buyer].key, buyer, GM_MESSAGE_SUBMIT)->submit;
-    *submit = (struct gm_msg_submit){.budget_nano = budget_draw(faults, buyer),
+    *submit = (struct gm_msg_submit){.budget_nano = random_budget_nano(faults, buyer),
                                      .redo_ppm = faults->buyers[buyer].redo_ppm};
     memcpy(submit->recipe, faults->sim->options.labs[buyer].recipe_root.bytes, GM_ROOT_BYTES);
     gm_sim_random_bytes(faults->sim, submit->request, GM_ID_BYTES);
@@ -199,7 +200,7 @@ static void recheck_add(struct gm_faults *faults, const struct gm_faults_job *jo
 {
     struct gm_msg_budget *budget = budget_add(faults, job);
     budget->recheck = faults->buyers[job->buyer].recheck;
-    budget->nano = budget->recheck == GM_RECHECK_PAY ? budget_draw(faults, job->buyer) : 0;
+    budget->nano = budget->recheck == GM_RECHECK_PAY ? random_budget_nano(faults, job->buyer) : 0;
 }
 
 static void running_job_manage(struct gm_faults *faults, struct gm_faults_job *job,
@@ -213,7 +214,7 @@ static void running_job_manage(struct gm_faults *faults, struct gm_faults_job *j
                job->id, GM_ID_BYTES);
     } else if (has_reason(info, GM_REASON_NEEDS_CREDITS)) {
         struct gm_msg_budget *budget = budget_add(faults, job);
-        budget->nano = budget_draw(faults, job->buyer);
+        budget->nano = random_budget_nano(faults, job->buyer);
     } else if (has_reason(info, GM_REASON_NEEDS_OWNER) && info->doubtful_steps != 0 &&
                faults->buyers[job->buyer].recheck != 0 && !job->decided) {
         job->decided = true;
@@ -223,7 +224,7 @@ static void running_job_manage(struct gm_faults *faults, struct gm_faults_job *j
         const uint64_t more = job->redo_ppm + GM_REDO_PPM;
         struct gm_msg_budget *budget = budget_add(faults, job);
         budget->redo_ppm = more < GM_PPM ? more : GM_PPM;
-        budget->nano = more <= GM_PPM ? 0 : budget_draw(faults, job->buyer);
+        budget->nano = more <= GM_PPM ? 0 : random_budget_nano(faults, job->buyer);
         faults->counts[GM_FAULTS_REDO_RAISED]++;
     }
 }

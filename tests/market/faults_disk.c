@@ -62,7 +62,7 @@ static void kill_broker(struct gm_faults *faults)
     faults->sim->at->store = NULL;
 }
 
-void gm_faults_stop(struct gm_faults *faults)
+void gm_faults_broker_stop(struct gm_faults *faults)
 {
     gm_faults_ledger_write(faults);
     kill_broker(faults);
@@ -77,7 +77,7 @@ static void connections_break(struct gm_sim *sim)
     }
 }
 
-void gm_faults_start(struct gm_faults *faults)
+void gm_faults_broker_start(struct gm_faults *faults)
 {
     faults->disk.planned = true;
     MUST(faults, gm_simulate_broker_start(faults->at, &err));
@@ -166,7 +166,7 @@ void gm_faults_ledger_lose(struct gm_faults *faults)
     gm_log(&faults->log, GM_LOG_INFO, "== ledger.db is lost");
     kill_broker(faults);
     database_remove(faults, "log/ledger.db");
-    gm_faults_start(faults);
+    gm_faults_broker_start(faults);
     faults->counts[GM_FAULTS_LEDGER_LOST]++;
 }
 
@@ -219,20 +219,20 @@ void gm_faults_restore(struct gm_faults *faults, size_t number)
     faults->counts[GM_FAULTS_RESTORE]++;
     faults->counts[GM_FAULTS_RESTORE_OLDER] += number + 1 < faults->disk.backup_count;
     faults->counts[GM_FAULTS_RESTORE_BRANCH] += !gm_faults_moment_survives(faults, backup->moment);
-    gm_faults_stop(faults);
+    gm_faults_broker_stop(faults);
     gm_tree_remove(faults->disk.broker_folder);
     MUST(faults, gm_broker_restore(&names, &err));
     gm_blob_table_clear(&faults->sim->at->blobs);
     gm_sim_blobs_add(&faults->sim->at->blobs, &backup->blobs);
-    gm_faults_branch(faults, backup->moment, false);
+    gm_faults_history_branch_add(faults, backup->moment, false);
     if (gm_faults_random_below(faults, 4) == 0)
         trial_start_check(faults);
-    gm_faults_start(faults);
+    gm_faults_broker_start(faults);
 }
 
 /* ---- failover ---- */
 
-void gm_faults_lag_begin(struct gm_faults *faults)
+void gm_faults_replica_lag_begin(struct gm_faults *faults)
 {
     char path[GM_FAULTS_PATH_SIZE];
     struct gm_faults_disk *disk = &faults->disk;
@@ -276,7 +276,7 @@ static void store_switch(struct gm_faults *faults)
     sim->at->broker->wanted.books.ctx = runner->store;
 }
 
-static void missing_note(void *ctx, const struct gm_hash *root)
+static void missing_blob_flag(void *ctx, const struct gm_hash *root)
 {
     struct gm_faults *faults = ctx;
     *gm_sim_blobs_missing(faults->sim) |=
@@ -298,13 +298,13 @@ void gm_faults_failover(struct gm_faults *faults, enum gm_faults_failover how)
         faults->counts[GM_FAULTS_FAILOVER_JOURNAL]++;
         return;
     }
-    gm_faults_branch(faults, disk->replica.moment, how == GM_FAULTS_STANDBY);
+    gm_faults_history_branch_add(faults, disk->replica.moment, how == GM_FAULTS_STANDBY);
     faults->counts[GM_FAULTS_FAILOVER_LEDGER] += how != GM_FAULTS_STANDBY;
     if (how == GM_FAULTS_DIES || how == GM_FAULTS_STANDBY) {
         kill_broker(faults);
         replica_promote(faults);
         disk->standby = how == GM_FAULTS_STANDBY;
-        gm_faults_start(faults);
+        gm_faults_broker_start(faults);
     } else {
         store_switch(faults);
         sim->at->store->diverged = true;
@@ -313,12 +313,12 @@ void gm_faults_failover(struct gm_faults *faults, enum gm_faults_failover how)
         sim->at->life++;
         connections_break(sim);
     }
-    gm_broker_live_roots(sim->at->broker, missing_note, faults);
+    gm_broker_live_roots(sim->at->broker, missing_blob_flag, faults);
     faults->branches[faults->branch_count - 1].lacks_blobs = *gm_sim_blobs_missing(sim);
     faults->counts[GM_FAULTS_BLOBS_MISSING] += *gm_sim_blobs_missing(sim);
 }
 
-void gm_faults_blobs_return(struct gm_faults *faults)
+void gm_faults_blobs_restore(struct gm_faults *faults)
 {
     gm_log(&faults->log, GM_LOG_INFO, "== the blobs are back");
     gm_sim_blobs_add(&faults->sim->at->blobs, &faults->disk.replica.blobs);
@@ -331,13 +331,13 @@ void gm_faults_standby_end(struct gm_faults *faults)
     char path[GM_FAULTS_PATH_SIZE];
     if (faults->disk.standby) {
         gm_log(&faults->log, GM_LOG_INFO, "== the first broker is active again");
-        gm_faults_stop(faults);
+        gm_faults_broker_stop(faults);
         gm_tree_remove(gm_faults_path(faults, "standby", path));
         faults->disk.standby = false;
         /* The first broker's ledger is ahead of the store, so it repairs the store as after a
            restore, and voids the running segments. No history is lost. */
-        gm_faults_branch(faults, faults->sim->figures.decisions, false);
-        gm_faults_start(faults);
+        gm_faults_history_branch_add(faults, faults->sim->figures.decisions, false);
+        gm_faults_broker_start(faults);
     }
     gm_blob_table_clear(&faults->disk.replica.blobs);
     faults->disk.replica.moment = 0;

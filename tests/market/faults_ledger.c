@@ -72,7 +72,7 @@ static int64_t transfer_nano(const struct gm_posting_token *posting)
 }
 
 /* Checks that no committed posting is missing, unless a standby broker continued without it. */
-static void committed_check(struct reading *reading)
+static void committed_postings_check(struct reading *reading)
 {
     struct gm_faults *faults = reading->faults;
     size_t kept = 0;
@@ -200,8 +200,8 @@ static void ledger_mirror_check(struct reading *reading)
                     "ledger: ledger.db ends at posting %zu", reading->at);
 }
 
-static enum gm_status leaf_take(void *ctx, uint64_t index, struct gm_bytes bytes,
-                                struct gm_error *err)
+static enum gm_status log_leaf_check_and_book(void *ctx, uint64_t index, struct gm_bytes bytes,
+                                              struct gm_error *err)
 {
     struct reading *reading = ctx;
     GM_TRY(gm_leaf_read(&reading->leaf, bytes, err));
@@ -210,7 +210,7 @@ static enum gm_status leaf_take(void *ctx, uint64_t index, struct gm_bytes bytes
          !gm_hash_equal(&reading->leaf.entry, &reading->postings[reading->at++].hash)))
         return gm_error_set(err, GM_UNTRUSTED, "leaf %llu is not the ledger's posting",
                             (unsigned long long)index);
-    return gm_tlog_books_add(&reading->books, &reading->leaf, err);
+    return gm_tlog_books_leaf_apply(&reading->books, &reading->leaf, err);
 }
 
 /* Verifies the transparency log as any outsider could: its hashes, its rules, and the balances at
@@ -229,7 +229,7 @@ static void transparency_log_check(struct reading *reading)
     const bool right =
         gm_tlog_vkey_read(gm_faults_path(faults, "log/public", folder), &vkey, &err) == GM_OK &&
         gm_tlog_checkpoint_read(folder, &vkey, &note, &checkpoint, &err) == GM_OK &&
-        gm_tlog_scan(folder, &checkpoint, leaf_take, reading, &err) == GM_OK;
+        gm_tlog_scan(folder, &checkpoint, log_leaf_check_and_book, reading, &err) == GM_OK;
     gm_buf_fini(&note);
     GM_FAULTS_CHECK(faults, right && reading->at == reading->count, "ledger: the public log: %s",
                     err.text);
@@ -289,7 +289,7 @@ int64_t gm_faults_ledger_check(struct gm_faults *faults)
         told[i] = gm_sim_ask(faults->sim, keys[i], &ask)->account;
     /* The transparency log publishes balances only at the end of a day. */
     sim->market.unix_shift_ms += GM_DAY_MS;
-    GM_SIM_MUST(sim, gm_simulate_broker_event(
+    GM_SIM_MUST(sim, gm_simulate_broker_event_handle(
                          sim->at, &(struct gm_broker_event){.kind = GM_BROKER_TICK}, &err));
 
     struct reading *reading = calloc(1, sizeof *reading);
@@ -298,15 +298,15 @@ int64_t gm_faults_ledger_check(struct gm_faults *faults)
     faults->posting_capacity = faults->posting_count + GM_FAULTS_COMMANDS_MAX;
     reading->postings = calloc(faults->posting_capacity, sizeof *reading->postings);
     log_entries_visit(sim->at->store, posting_read, reading);
-    gm_faults_stop(faults);
-    committed_check(reading);
+    gm_faults_broker_stop(faults);
+    committed_postings_check(reading);
     const int64_t sent_nano = commands_check(reading);
     for (size_t i = 0; i < key_count; i++)
         reported_balance_check(reading, keys[i], &told[i]);
     forfeits_check(reading);
     ledger_mirror_check(reading);
     transparency_log_check(reading);
-    gm_faults_start(faults);
+    gm_faults_broker_start(faults);
     free(faults->postings);
     faults->postings = reading->postings;
     faults->posting_count = reading->count;

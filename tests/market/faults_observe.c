@@ -14,7 +14,7 @@
 
 /* ---- rollbacks by restores and failovers ---- */
 
-void gm_faults_branch(struct gm_faults *faults, uint64_t from, bool forks)
+void gm_faults_history_branch_add(struct gm_faults *faults, uint64_t from, bool forks)
 {
     cr_assert_lt(faults->branch_count, GM_FAULTS_BRANCHES_MAX);
     faults->sim->restored = true;
@@ -83,7 +83,7 @@ static void task_observe(const struct gm_faults *faults, struct gm_bytes encodin
     const struct gm_program *program =
         gm_simulate_program_of(gm_faults_job_of(faults, lease)->given, &task);
     lease->step = task.step;
-    lease->taint = gm_fake_task_taint(&task);
+    lease->taint = gm_fake_task_inputs_taint_max(&task);
     lease->flops =
         lease->holder->trusted ? gm_cost_trusted_flops(program) : gm_program_flops(program);
     for (uint32_t i = 0; i < task.input_count; i++) {
@@ -105,7 +105,7 @@ static void segment_observe(struct gm_bytes encoding, struct gm_faults_lease *le
     lease->purpose = segment.purpose;
     lease->plan_count = segment.count;
     lease->untraced = segment.untraced;
-    lease->taint = gm_fake_taint(&segment.state[0]);
+    lease->taint = gm_fake_root_taint_read(&segment.state[0]);
 }
 
 static void lease_observe(struct gm_faults *faults, const struct gm_broker_reply *reply)
@@ -194,10 +194,11 @@ static void commit_observe(struct gm_faults *faults, struct gm_faults_lease *lea
         cr_assert_eq(gm_step_commit_decode_next(&job->inner, step, &rest, &commit, NULL), GM_OK);
         if (step < lease->step + taken->count && lease->purpose != GM_SEGMENT_DISPUTE)
             step_observe(faults, lease, step, commit.state);
-        lease->lied |= step < lease->step + taken->count && gm_fake_taint(&commit.trace) != 0;
+        lease->lied |=
+            step < lease->step + taken->count && gm_fake_root_taint_read(&commit.trace) != 0;
         lease->false_tokens |= job->recipe.fed && lease->holder->liar &&
                                !gm_hash_equal(&commit.fed.results, &commit.fed.answers);
-        lease->taint = gm_u64_max(lease->taint, gm_fake_taint(&commit.fed.feed.rows));
+        lease->taint = gm_u64_max(lease->taint, gm_fake_root_taint_read(&commit.fed.feed.rows));
         if (job->recipe.tariff != GM_TARIFF_ANSWERS)
             continue;
         cr_assert_lt(step - lease->step, GM_FAULTS_FED_STEPS_MAX);
@@ -213,8 +214,8 @@ static void commit_observe(struct gm_faults *faults, struct gm_faults_lease *lea
                                                    lease->purpose == GM_SEGMENT_TRAIN);
 }
 
-static void note_add(struct gm_faults *faults, enum gm_faults_note_kind kind,
-                     const struct gm_faults_lease *lease)
+static void lease_event_record(struct gm_faults *faults, enum gm_faults_note_kind kind,
+                               const struct gm_faults_lease *lease)
 {
     static const char *const names[] = {"attested", "delivered", "accepted", "refused"};
     const size_t index = (size_t)(lease - faults->leases);
@@ -225,7 +226,7 @@ static void note_add(struct gm_faults *faults, enum gm_faults_note_kind kind,
            lease->lied ? ", a lie" : "");
 }
 
-void gm_faults_absence_note(struct gm_faults *faults, uint64_t away_ms)
+void gm_faults_downtime_record(struct gm_faults *faults, uint64_t away_ms)
 {
     gm_log(&faults->log, GM_LOG_INFO, "== the broker is away for %llu ms",
            (unsigned long long)away_ms);
@@ -276,22 +277,23 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
         struct gm_hash root = {{0}};
         if (request->attest.roots.size_bytes > 0)
             memcpy(root.bytes, request->attest.roots.data, GM_HASH_SIZE);
-        lease->lied |= gm_fake_taint(&root) > lease->taint;
-        note_add(faults, GM_FAULTS_ATTESTED, lease);
+        lease->lied |= gm_fake_root_taint_read(&root) > lease->taint;
+        lease_event_record(faults, GM_FAULTS_ATTESTED, lease);
         if (gm_hash_equal(&lease->program,
                           &gm_faults_job_of(faults, lease)->recipe.gradient_program))
             signature_add(faults, lease, lease->step, lease->position, root);
     }
     if (verdict == GM_VERDICT_PENDING || verdict == GM_VERDICT_ACCEPTED)
-        note_add(faults, verdict == GM_VERDICT_PENDING ? GM_FAULTS_DELIVERED : GM_FAULTS_ACCEPTED,
-                 lease);
+        lease_event_record(faults,
+                           verdict == GM_VERDICT_PENDING ? GM_FAULTS_DELIVERED : GM_FAULTS_ACCEPTED,
+                           lease);
     if (over && !lease->late)
-        note_add(faults, GM_FAULTS_REFUSED, lease);
+        lease_event_record(faults, GM_FAULTS_REFUSED, lease);
 }
 
 /* Returns whether the warning says that a submission only re-uploaded a paused job's files
    (docs/reference/broker.md, "Missing blobs"). */
-static bool says_unbooked(struct gm_bytes warning)
+static bool warns_nothing_booked(struct gm_bytes warning)
 {
     char text[GM_WIRE_TEXT_MAX + 1] = "";
     if (warning.size_bytes > 0)
@@ -314,7 +316,7 @@ static void command_observe(struct gm_faults *faults, struct gm_faults_command *
            gm_message_name(request->type), gm_message_name(reply->type));
     if (reply->type == GM_MESSAGE_ERROR)
         return;
-    if (reply->type == GM_MESSAGE_SUBMITTED && says_unbooked(reply->submitted.warning))
+    if (reply->type == GM_MESSAGE_SUBMITTED && warns_nothing_booked(reply->submitted.warning))
         return;
     if (command->booked == 0 || gm_faults_lost_in_fork(faults, command->booked))
         command->booked = faults->sim->figures.decisions;

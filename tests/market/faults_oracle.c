@@ -134,7 +134,8 @@ static void weights_compare(struct gm_faults *faults, size_t index)
         memcpy(alone, state->roots.data, lab->recipe.state_count * sizeof *alone);
     faults->counts[GM_FAULTS_CLEAN_FEDERATED] += lab->recipe.site_count != 0 && done;
     const struct gm_bytes expected = {alone->bytes, lab->recipe.state_count * sizeof *alone};
-    GM_FAULTS_CHECK(faults, gm_bytes_equal(state->roots, expected) && gm_fake_taint(alone) == 0,
+    GM_FAULTS_CHECK(faults,
+                    gm_bytes_equal(state->roots, expected) && gm_fake_root_taint_read(alone) == 0,
                     "weights: job %zu is %s and called clean, but differs from train", index,
                     done ? "done" : "cancelled");
     for (size_t i = 0; i < lab->recipe.state_count; i++)
@@ -179,9 +180,10 @@ void gm_faults_weights_check(struct gm_faults *faults)
             doubtful_mark_check(faults, i,
                                 faults->sim->caught_count + faults->sim->market.evasions != 0 ||
                                     banned || forfeit != 0);
-        if (info == NULL || (has_unfound_lie(faults, i) &&
-                             (info->single_steps != 0 || (faults->sim->options.colludes &&
-                                                          gm_faults_lie_is_seconded(faults, i)))))
+        if (info == NULL ||
+            (has_unfound_lie(faults, i) &&
+             (info->single_steps != 0 ||
+              (faults->sim->options.colludes && gm_faults_has_lie_by_two_keys(faults, i)))))
             continue;
         const uint64_t done = faults->jobs[i].done;
         faults->counts[GM_FAULTS_LIAR_CAUGHT] += lie != 0;
@@ -215,7 +217,8 @@ static bool was_restored(const struct gm_faults *faults, uint64_t since, uint64_
 
 /* Returns whether the worker began this segment from the state of its own previous one, which it
    never uploaded. */
-static bool follows_undelivered(const struct gm_faults *faults, const struct gm_faults_lease *lease)
+static bool follows_undelivered_segment(const struct gm_faults *faults,
+                                        const struct gm_faults_lease *lease)
 {
     for (const struct gm_faults_lease *before = lease;
          lease->purpose == GM_SEGMENT_TRAIN && before > faults->leases;) {
@@ -224,7 +227,7 @@ static bool follows_undelivered(const struct gm_faults *faults, const struct gm_
         return before->job == lease->job && before->purpose == GM_SEGMENT_TRAIN &&
                before->step + before->step_count == lease->step && before->pay_count == 0 &&
                (gm_faults_note_moment(faults, before, GM_FAULTS_DELIVERED, true) == 0 ||
-                follows_undelivered(faults, before));
+                follows_undelivered_segment(faults, before));
     }
     return false;
 }
@@ -246,7 +249,8 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
         faults->counts[GM_FAULTS_UNPAID_ZEROS]++;
         return;
     }
-    if (follows_undelivered(faults, lease)) { /* The second invariant of SECURITY.md allows this. */
+    if (follows_undelivered_segment(faults,
+                                    lease)) { /* The second invariant of SECURITY.md allows this. */
         faults->counts[GM_FAULTS_UNPAID_FOLLOWER]++;
         return;
     }
@@ -320,8 +324,8 @@ static bool is_same_task(const struct gm_faults_lease *a, const struct gm_faults
 
 /* Returns the most that doing this task once may cost, counting only runs that really happened: its
    result, a repetition by another key, and one result or replay by a trusted worker. */
-static uint64_t once_nano(const struct gm_faults *faults, const bool *counts,
-                          const struct gm_faults_lease *task)
+static uint64_t task_cost_max_nano(const struct gm_faults *faults, const bool *counts,
+                                   const struct gm_faults_lease *task)
 {
     const struct gm_faults_lease *house = NULL, *first = NULL, *second = NULL;
     const uint64_t price = faults->sim->options.price;
@@ -342,7 +346,7 @@ static uint64_t once_nano(const struct gm_faults *faults, const bool *counts,
 
 /* Returns the most that the steps committed in the job's segments may cost, if each is done
    once. */
-static uint64_t steps_once_nano(const struct gm_faults *faults, const bool *counts, size_t job)
+static uint64_t steps_cost_max_nano(const struct gm_faults *faults, const bool *counts, size_t job)
 {
     const struct gm_sim_job *own = &faults->sim->market.jobs[faults->jobs[job].buyer];
     uint64_t sum = 0;
@@ -370,7 +374,7 @@ static uint64_t steps_once_nano(const struct gm_faults *faults, const bool *coun
 
 /* Returns the job's cost with each task counted once, however often restores, bans and stragglers
    had it repeated. A buyer who has asked for a recheck pays for all work from then on. */
-static uint64_t job_once_nano(const struct gm_faults *faults, size_t job)
+static uint64_t job_cost_max_nano(const struct gm_faults *faults, size_t job)
 {
     static bool counts[GM_FAULTS_LEASES_MAX], seen[GM_FAULTS_LEASES_MAX];
     const uint64_t approved = faults->jobs[job].approved;
@@ -384,13 +388,13 @@ static uint64_t job_once_nano(const struct gm_faults *faults, size_t job)
         counts[i] = attested != 0 && !asked_for;
         seen[i] = !counts[i] || lease->purpose != 0;
     }
-    sum += steps_once_nano(faults, counts, job);
+    sum += steps_cost_max_nano(faults, counts, job);
     for (size_t i = 0; i < faults->lease_count; i++) {
         uint64_t most = 0;
         for (size_t j = i; j < faults->lease_count && (j > i || !seen[i]); j++) {
             if (seen[j] || !is_same_task(&faults->leases[i], &faults->leases[j]))
                 continue;
-            const uint64_t nano = once_nano(faults, counts, &faults->leases[j]);
+            const uint64_t nano = task_cost_max_nano(faults, counts, &faults->leases[j]);
             most = nano > most ? nano : most;
             seen[j] = true;
         }
@@ -529,7 +533,7 @@ void gm_faults_cost_check(struct gm_faults *faults)
     for (size_t i = 0; i < faults->job_count; i++) {
         const struct gm_faults_job *job = &faults->jobs[i];
         const int64_t cost = cost_nano(faults, job);
-        const uint64_t once = job_once_nano(faults, i);
+        const uint64_t once = job_cost_max_nano(faults, i);
         const bool lost = gm_faults_status(faults, job) == NULL;
         const uint64_t redo = lost ? 0 : budget_given_nano(faults, job) * job->redo_ppm / GM_PPM;
         gm_log(&faults->log, GM_LOG_INFO, "job %zu cost %lld of %llu + %llu", i, (long long)cost,

@@ -93,7 +93,7 @@ void gm_faults_report_check(struct gm_faults *faults, struct gm_faults_job *job,
     faults->counts[GM_FAULTS_REPORT] += info->confirmed_steps > 0;
 }
 
-bool gm_faults_lie_is_seconded(const struct gm_faults *faults, size_t job)
+bool gm_faults_has_lie_by_two_keys(const struct gm_faults *faults, size_t job)
 {
     for (size_t i = 0; i < faults->signature_count; i++) {
         const struct gm_faults_signature *own = &faults->signatures[i];

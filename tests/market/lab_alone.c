@@ -24,8 +24,8 @@ static struct results fake_task_run(const struct gm_lab *lab, struct gm_task_id 
         gm_graph_task(&lab->recipe, &lab->programs, id, inputs->roots, inputs->count, &task),
         GM_OK);
     cr_assert_eq(gm_task_hash(&task, &results.task), GM_OK);
-    gm_fake_results(&lab->recipe, &lab->recipe_root, &task, &results.task, 0, results.roots,
-                    results.count);
+    gm_fake_result_roots_make(&lab->recipe, &lab->recipe_root, &task, &results.task, 0,
+                              results.roots, results.count);
     gm_task_fini(&task);
     return results;
 }
@@ -47,7 +47,7 @@ static struct results replica_run(const struct gm_lab *lab, struct gm_task_id id
     const struct gm_hash seed = gm_fake_state_seed(&weights, steps.first + steps.count - 1);
     struct results results = {.roots = calloc(GM_REPLICA_OUTPUTS, sizeof(struct gm_hash)),
                               .count = GM_REPLICA_OUTPUTS};
-    gm_fake_roots(&seed, 0, results.roots, results.count);
+    gm_fake_roots_make(&seed, 0, results.roots, results.count);
     return results;
 }
 
@@ -93,7 +93,7 @@ void gm_lab_alone(const struct gm_lab *lab, uint32_t step, struct gm_hash *out)
         step = 0;
     if (step > 0 && !gm_diloco_is_outer(recipe)) {
         const struct gm_hash seed = gm_fake_state_seed(&lab->recipe_root, step - 1);
-        gm_fake_roots(&seed, 0, out, recipe->state_count);
+        gm_fake_roots_make(&seed, 0, out, recipe->state_count);
         return;
     }
     const struct results made =
@@ -109,7 +109,7 @@ bool gm_lab_task_fits(const struct gm_lab *lab, const struct gm_task *task)
 {
     const struct gm_recipe *recipe = &lab->recipe, inner = gm_diloco_inner(recipe);
     const bool updates = gm_hash_equal(&task->program, &recipe->update_program);
-    if (!gm_segment_suits(&inner) || gm_fake_task_taint(task) != 0 ||
+    if (!gm_segment_suits(&inner) || gm_fake_task_inputs_taint_max(task) != 0 ||
         (!updates && !gm_hash_equal(&task->program, &recipe->evaluate_program)))
         return true;
     const struct results params = {.roots = calloc(recipe->state_count, sizeof(struct gm_hash)),
@@ -138,7 +138,7 @@ bool gm_lab_segment_fits(const struct gm_lab *lab, const struct gm_segment *segm
                      ? gm_diloco_run_at(&recipe->diloco, segment->first).task.step
                      : segment->first,
                  state);
-    const bool fits = gm_fake_taint(&segment->state[0]) != 0 ||
+    const bool fits = gm_fake_root_taint_read(&segment->state[0]) != 0 ||
                       memcmp(state, segment->state, segment->state_count * sizeof *state) == 0;
     free(state);
     return fits;
@@ -149,7 +149,8 @@ struct gm_best gm_lab_best(const struct gm_lab *lab)
     struct gm_best best = {0};
     for (uint32_t step = 1; step <= gm_best_last_step(&lab->recipe, best); step++) {
         if (gm_graph_evaluates(&lab->recipe, step))
-            (void)gm_best_add(&best, step, gm_fake_loss(&lab->recipe, &lab->recipe_root, step, 0));
+            (void)gm_best_update_if_lower(&best, step,
+                                          gm_fake_loss(&lab->recipe, &lab->recipe_root, step, 0));
     }
     return best;
 }

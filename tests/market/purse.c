@@ -11,7 +11,8 @@
 #include "sim_state.h"
 #include "trust/token/token_payout.h"
 
-static void ask(struct gm_sim *sim, const struct gm_key *who, const struct gm_message *message)
+static void request_expect_ok(struct gm_sim *sim, const struct gm_key *who,
+                              const struct gm_message *message)
 {
     const enum gm_message_type type = gm_sim_ask(sim, who, message)->type;
     GM_SIM_CHECK(sim, type == GM_MESSAGE_OK, "credits were refused");
@@ -22,7 +23,7 @@ void gm_sim_credit(struct gm_sim *sim)
     struct gm_message message = {.type = GM_MESSAGE_CREDIT, .credit = {.nano = INT64_MAX / 4}};
     memcpy(message.credit.key, sim->market.requester.public_key.bytes, GM_KEY_BYTES);
     message.credit.request[0] = 1;
-    ask(sim, &sim->market.key, &message);
+    request_expect_ok(sim, &sim->market.key, &message);
 }
 
 void gm_sim_top_up(struct gm_sim *sim, size_t lab)
@@ -38,7 +39,7 @@ void gm_sim_top_up(struct gm_sim *sim, size_t lab)
         gm_broker_need_nano(sim->at->broker, job, GM_TASK_GRADIENT) * (2 + gm_sim_random(sim) % 20);
     message.budget.price_max = GM_AS_IT_IS;
     message.budget.redo_ppm = GM_PPM; /* The buyer allows the maximum of recomputation. */
-    ask(sim, &sim->market.requester, &message);
+    request_expect_ok(sim, &sim->market.requester, &message);
 }
 
 /* Stakes or unstakes a random amount. The key may not have that much, so the broker may refuse. */

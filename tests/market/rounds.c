@@ -55,7 +55,7 @@ static enum gm_status backup_restore(struct telling *telling, struct gm_market_s
                                      struct gm_error *err)
 {
     bool copied;
-    GM_TRY(gm_broker_restored_mark(telling->backup, err));
+    GM_TRY(gm_broker_restore_marker_write(telling->backup, err));
     GM_TRY(gm_broker_ledger_copy(sim->brokers->store, telling->backup, true, &copied, err));
     gm_store_close(sim->brokers->store);
     sim->brokers->store = telling->backup;
@@ -158,7 +158,7 @@ static void machines_configure(const struct gm_rounds_story *story, struct gm_ma
 
 /* Counts the job's missing, forged and stale validation losses. Every honest simulated evaluation
    gives a loss of 1. */
-static void losses_note(struct telling *telling, const struct gm_broker_job *job)
+static void validation_losses_tally(struct telling *telling, const struct gm_broker_job *job)
 {
     struct gm_rounds_end *end = &telling->end;
     const struct gm_broker_kept *kept = gm_broker_kept_find(job, job->step);
@@ -188,7 +188,7 @@ static void outcome_record(struct telling *telling, const struct gm_market_sim *
     const struct gm_sim_job *own = sim->jobs;
     if (end->trained_ms == 0 && job->step == own->recipe.step_count)
         end->trained_ms = sim->now_ms;
-    losses_note(telling, job);
+    validation_losses_tally(telling, job);
     end->given_nano = job->budget.given_nano;
     end->replica_flops = own->cost.step_flops * telling->story.inner_steps;
     end->owed_ppm = gm_broker_owed_ppm(sim->brokers->broker, job, false);

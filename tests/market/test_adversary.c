@@ -71,7 +71,7 @@ static struct gm_sim *market_open(const struct gm_sim_options *options, double h
     return sim;
 }
 
-static bool is_over(const struct gm_sim *sim)
+static bool is_job_over(const struct gm_sim *sim)
 {
     return gm_broker_job_over(gm_sim_job(sim, 0));
 }
@@ -79,7 +79,7 @@ static bool is_over(const struct gm_sim *sim)
 static bool is_forged(const struct gm_sim *sim)
 {
     const struct gm_broker_job *job = gm_sim_job(sim, 0);
-    return gm_fake_taint(job->kept[job->kept_count - 1]->roots) != 0;
+    return gm_fake_root_taint_read(job->kept[job->kept_count - 1]->roots) != 0;
 }
 
 /* ---- delay ---- */
@@ -94,7 +94,7 @@ static uint64_t job_duration_ms(enum gm_misconduct how, size_t liars, uint32_t r
     options.catch_ppm = GM_PPM;
     options.shuns_disputes = true;
     struct gm_sim *sim = market_open(&options, 1, 0);
-    cr_assert(gm_sim_run_until(sim, LIMIT_MS, is_over));
+    cr_assert(gm_sim_run_until(sim, LIMIT_MS, is_job_over));
     cr_assert(gm_broker_job_shown_state(gm_sim_job(sim, 0)) == GM_JOB_DONE && !is_forged(sim),
               "misconduct %d of %zu keys", (int)how, liars);
     const uint64_t ms = gm_sim_now_ms(sim);
@@ -133,7 +133,7 @@ static bool is_job_corrupted(uint64_t seed, size_t liars)
     options.boast = 3;
     options.catch_ppm = 0;
     struct gm_sim *sim = market_open(&options, 0.9, 0.1);
-    for (int leaves = 0; !gm_sim_run_until(sim, gm_sim_now_ms(sim) + 500, is_over);) {
+    for (int leaves = 0; !gm_sim_run_until(sim, gm_sim_now_ms(sim) + 500, is_job_over);) {
         const struct gm_broker_job *job = gm_sim_job(sim, 0);
         bool watched = false;
         for (size_t i = 1; i <= 3; i++)
@@ -179,7 +179,7 @@ enum { SKIPPING_SEEDS = 24 };
    1,500 measured jobs of either test, strategy 0 earned 0.95 of the value of its work, with a
    standard deviation of up to 0.37 per job, and strategy 1 at most 0.81, with 0.75. In 100 jobs,
    strategy 2 earned at most 0.80, with 0.67. The others earn less or vary less. */
-static uint64_t fed_seed_count(uint32_t strategy)
+static uint64_t strategy_seeds_needed(uint32_t strategy)
 {
     return strategy == 0 ? 900 : strategy <= 2 ? 300 : 100;
 }
@@ -213,7 +213,7 @@ Test(adversary, false_tokens_earn_no_more_than_the_work_that_is_done)
         options.shuns_disputes = !(strategy & 2);
         options.forged_ppm = strategy & 4 ? GM_PPM / 4 : GM_PPM;
         options.boast = 3;
-        for (uint64_t seed = 1; seed <= fed_seed_count(strategy); seed++)
+        for (uint64_t seed = 1; seed <= strategy_seeds_needed(strategy); seed++)
             earnings_add(seed, options, sums);
         (void)fprintf(stderr, "false tokens, strategy %u: it earns %.2f\n", strategy,
                       (double)sums[0] / (double)sums[1]);
@@ -238,7 +238,7 @@ Test(adversary, lengthened_and_shortened_answers_earn_no_more_than_the_work_that
         options.shuns_disputes = !(strategy & 4);
         options.forged_ppm = strategy & 4 ? GM_PPM / 4 : GM_PPM;
         options.boast = 3;
-        for (uint64_t seed = 1; seed <= fed_seed_count(strategy); seed++)
+        for (uint64_t seed = 1; seed <= strategy_seeds_needed(strategy); seed++)
             earnings_add(seed, options, sums);
         (void)fprintf(stderr, "false lengths, strategy %u: it earns %.2f\n", strategy,
                       (double)sums[0] / (double)sums[1]);

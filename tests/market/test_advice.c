@@ -105,7 +105,7 @@ static struct gm_simulated_job job_run(void)
     return ran;
 }
 
-static void near_expect(double value, double wanted, double share, const char *what)
+static void relative_error_check(double value, double wanted, double share, const char *what)
 {
     cr_assert_float_eq(value / wanted, 1, share, "%s: %g in the place of %g", what, value, wanted);
 }
@@ -118,7 +118,7 @@ static enum gm_advice_verdict advice_verdict(void)
 static const char *const long_job = "\"steps\": 1500, \"batch\": 32, \"shards\": 8";
 static const char *const short_job = "\"steps\": 300, \"batch\": 32, \"shards\": 8";
 
-static void replicas_add(const char *train, const struct gm_advice *advice)
+static void advised_job_make(const char *train, const struct gm_advice *advice)
 {
     char text[256];
     json_t *said = gm_advice_json(advice);
@@ -136,23 +136,24 @@ Test(advice, the_suggested_line_makes_the_job_faster_and_its_quote_is_right)
     cr_assert_eq(advice.verdict, GM_ADVICE_FASTER);
     cr_assert_eq(advice.replicas, 4);
     cr_assert_eq(advice.inner_steps, 30);
-    replicas_add(long_job, &advice);
+    advised_job_make(long_job, &advice);
     cr_assert_eq(advice_verdict(), GM_ADVICE_NONE);
-    near_expect(advice.seconds, gm_estimate_make(&job, &market, 0).seconds, 0.02, "advised time");
+    relative_error_check(advice.seconds, gm_estimate_make(&job, &market, 0).seconds, 0.02,
+                         "advised time");
     job_make(short_job);
     const double plain_ms = (double)job_run().ended_ms;
-    replicas_add(short_job, &advice);
+    advised_job_make(short_job, &advice);
     const struct gm_estimate quote = gm_estimate_make(&job, &market, 0);
     const struct gm_simulated_job ran = job_run();
     cr_assert_eq(ran.state, GM_JOB_DONE);
-    near_expect(advice.plain_seconds / advice.seconds, plain_ms / (double)ran.ended_ms, 0.2,
-                "gain");
-    near_expect(quote.seconds, (double)ran.ended_ms / 1000, 0.3, "time");
-    near_expect(quote.cost_nano, (double)ran.spent_nano, 0.1, "cost");
+    relative_error_check(advice.plain_seconds / advice.seconds, plain_ms / (double)ran.ended_ms,
+                         0.2, "gain");
+    relative_error_check(quote.seconds, (double)ran.ended_ms / 1000, 0.3, "time");
+    relative_error_check(quote.cost_nano, (double)ran.spent_nano, 0.1, "cost");
     cr_assert_leq(ran.spent_nano, quote.budget_nano);
     cr_assert_eq(ran.up_bytes, quote.rounds.update_bytes * quote.rounds.count * 4);
-    near_expect(job.audit.bytes * quote.rounds.audits * quote.rounds.count * 4,
-                (double)ran.evidence_bytes, 0.3, "evidence");
+    relative_error_check(job.audit.bytes * quote.rounds.audits * quote.rounds.count * 4,
+                         (double)ran.evidence_bytes, 0.3, "evidence");
 }
 
 Test(advice, the_quoted_memory_is_what_the_broker_asks_for)
@@ -193,8 +194,9 @@ Test(advice, a_batch_that_nobody_divides_grows_a_little)
     cr_assert_eq(advice.verdict, GM_ADVICE_FASTER);
     cr_assert_eq(advice.replicas, 4);
     cr_assert_eq(advice.batch, 32);
-    replicas_add("\"steps\": 2000", &advice);
-    near_expect(advice.seconds, gm_estimate_make(&job, &market, 0).seconds, 0.02, "advised time");
+    advised_job_make("\"steps\": 2000", &advice);
+    relative_error_check(advice.seconds, gm_estimate_make(&job, &market, 0).seconds, 0.02,
+                         "advised time");
 }
 
 Test(advice, the_loss_is_that_of_the_suggested_inner_steps)
@@ -309,7 +311,7 @@ Test(advice, a_device_with_the_memory_that_a_quote_names_gets_a_fed_job)
     struct gm_fit_offer offer = {.memory_bytes = gm_estimate_make(&job, &market, 0).alone_bytes,
                                  .segment_bytes = options.segment_bytes,
                                  .room.recomputes = true};
-    cr_assert(gm_fit_segment(&job.sizes, &offer));
+    cr_assert(gm_fit_offer_can_run_segment(&job.sizes, &offer));
     offer.memory_bytes--;
-    cr_assert_not(gm_fit_segment(&job.sizes, &offer));
+    cr_assert_not(gm_fit_offer_can_run_segment(&job.sizes, &offer));
 }

@@ -24,7 +24,7 @@ struct found {
     uint64_t passed_ms;
 };
 
-static uint64_t nights_count(void)
+static uint64_t nights_to_simulate(void)
 {
     const char *said = getenv("GM_NIGHTS");
     return said == NULL ? 2 : strtoull(said, NULL, 10);
@@ -73,7 +73,7 @@ static struct found nights_simulate(const struct night *night)
     struct found found = {.nights = 0};
     struct gm_lab lab;
     gm_lab_init(&lab, &job);
-    for (uint64_t seed = 1; seed <= nights_count(); seed++)
+    for (uint64_t seed = 1; seed <= nights_to_simulate(); seed++)
         night_simulate(night, &lab, seed, &found);
     gm_lab_fini(&lab);
     (void)fprintf(stderr, "%-40s found in %u of %u nights; %.2f false alarms a day\n", night->what,

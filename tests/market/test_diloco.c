@@ -408,7 +408,7 @@ static uint32_t random_below(uint64_t *state, uint32_t bound)
     return (uint32_t)(gm_draw_next(state) % bound);
 }
 
-static struct gm_rounds_story story_draw(uint64_t seed)
+static struct gm_rounds_story random_story_make(uint64_t seed)
 {
     static const char *const verifies[] = {"", "\"replay\": 0.3", "\"replicate\": 1"};
     static const char *const trains[] = {"", "\"early_stopping\": 2,", "\"save_every\": 5,"};
@@ -443,7 +443,7 @@ static struct gm_rounds_story story_draw(uint64_t seed)
    replays. */
 static void seed_run(uint64_t seed)
 {
-    const struct gm_rounds_story story = story_draw(seed);
+    const struct gm_rounds_story story = random_story_make(seed);
     const struct gm_rounds_worker *liar = &story.workers[0];
     const bool forges = liar->liar && liar->misconduct <= GM_FORGES_EVALUATIONS;
     const struct gm_rounds_end end = gm_rounds_story_run(&story);

@@ -64,12 +64,12 @@ static struct story *story_of(const struct gm_sim *sim)
     return sim->options.hooks->ctx;
 }
 
-static struct gm_faults *faults_at(const struct gm_sim *sim)
+static struct gm_faults *current_partition_faults(const struct gm_sim *sim)
 {
     return &story_of(sim)->parts[sim->at - sim->market.brokers].faults;
 }
 
-static struct gm_faults *partition_enter(struct story *story, size_t index)
+static struct gm_faults *partition_select(struct story *story, size_t index)
 {
     story->sim->at = &story->sim->market.brokers[index];
     return &story->parts[index].faults;
@@ -89,7 +89,7 @@ static bool one_in(struct gm_sim *sim, uint64_t bound)
 
 static void broker_start_hook(struct gm_sim *sim)
 {
-    struct gm_faults *faults = faults_at(sim);
+    struct gm_faults *faults = current_partition_faults(sim);
     if (faults->sim == NULL) {
         story_of(sim)->sim = faults->sim = sim;
         faults->at = sim->at;
@@ -104,9 +104,9 @@ static void broker_start_hook(struct gm_sim *sim)
 
 static void broker_commit_hook(struct gm_sim *sim, const struct gm_broker_event *event)
 {
-    gm_faults_commit_record(faults_at(sim));
-    gm_faults_observe(faults_at(sim), event);
-    gm_faults_trust_check(faults_at(sim));
+    gm_faults_commit_record(current_partition_faults(sim));
+    gm_faults_observe(current_partition_faults(sim), event);
+    gm_faults_trust_check(current_partition_faults(sim));
 }
 
 /* Advances a database failover by one stage: the replica falls behind, it is promoted, and later
@@ -117,11 +117,11 @@ static void failover_advance(struct part *part)
     if (part->lag == LAG_GROWS && one_in(faults->sim, 2)) {
         const bool blobs_kept = one_in(faults->sim, 2);
         if (blobs_kept)
-            gm_faults_blobs_return(faults);
+            gm_faults_blobs_restore(faults);
         gm_faults_failover(faults, (enum gm_faults_failover)gm_faults_random_below(faults, 4));
         part->lag = LAG_PROMOTED;
     } else if (part->lag == LAG_PROMOTED && one_in(faults->sim, 2)) {
-        gm_faults_blobs_return(faults);
+        gm_faults_blobs_restore(faults);
         gm_faults_standby_end(faults);
         part->lag = LAG_NONE;
     }
@@ -139,7 +139,7 @@ static void storage_fault_inject(struct part *part)
         gm_faults_restore(faults, gm_faults_random_below(faults, backups));
         part->restores--;
     } else if (part->failovers > 0 && one_in(faults->sim, 8)) {
-        gm_faults_lag_begin(faults);
+        gm_faults_replica_lag_begin(faults);
         part->lag = LAG_GROWS;
         part->failovers--;
     } else if (faults->sim->market.now_ms < CALM_FROM_MS && one_in(faults->sim, 200)) {
@@ -149,7 +149,7 @@ static void storage_fault_inject(struct part *part)
 
 /* Advances the cheater's plan: it earns trust, then makes forgeries that no audit finds, and
    finally one that any audit finds. */
-static void liar_advance(struct story *story)
+static void liar_strategy_advance(struct story *story)
 {
     uint32_t lies = 0;
     for (const struct part *part = story->parts; part < story->parts + story->part_count; part++) {
@@ -162,7 +162,7 @@ static void liar_advance(struct story *story)
     story->sim->options.catch_ppm = story->sim->market.catch_ppm = GM_PPM;
 }
 
-static void buyers_advance(struct story *story)
+static void buyer_intentions_update(struct story *story)
 {
     struct gm_sim *sim = story->sim;
     buyer_of(story, 0)->wants = true;
@@ -208,11 +208,11 @@ static void every_second_hook(struct gm_sim *sim)
            (unsigned long long)sim->figures.decisions);
     if (sim->market.now_ms >= CALM_FROM_MS)
         sim->market.options.faults.crash_ppm = 0;
-    liar_advance(story);
-    buyers_advance(story);
+    liar_strategy_advance(story);
+    buyer_intentions_update(story);
     bool quiet = buyer_of(story, 1)->wants && buyer_of(story, 2)->wants;
     for (size_t i = 0; i < story->part_count; i++) {
-        struct gm_faults *faults = partition_enter(story, i);
+        struct gm_faults *faults = partition_select(story, i);
         gm_faults_ledger_write(faults);
         storage_fault_inject(&story->parts[i]);
         if (story->quiet_seconds == 0 && faults->command_count < GM_FAULTS_COMMANDS_MAX / 4 &&
@@ -223,7 +223,7 @@ static void every_second_hook(struct gm_sim *sim)
     }
     story->quiet_seconds = quiet ? story->quiet_seconds + 1 : 0;
     if (!quiet && story->suspensions > 0 && one_in(sim, 12)) {
-        gm_faults_absence_note(faults_at(sim), gm_sim_broker_suspend(sim));
+        gm_faults_downtime_record(current_partition_faults(sim), gm_sim_broker_suspend(sim));
         story->suspensions--;
     }
 }
@@ -263,7 +263,7 @@ static void fed_job_draw(struct gm_lab *lab, uint64_t *state, size_t index)
 
 /* Draws a random job. The first job has the market's mode. Beside a federated job the others run in
    shards, and beside DiLoCo and fed jobs the last runs in segments. */
-static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index, enum mode mode)
+static void random_job_init(struct gm_lab *lab, uint64_t *state, size_t index, enum mode mode)
 {
     static const char *const names[GM_FAULTS_BUYERS] = {"one", "two", "three"};
     struct gm_lab_options job = {
@@ -297,7 +297,8 @@ static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index, enum mod
     gm_lab_init(lab, &job);
 }
 
-static void liar_draw(struct story *story, uint64_t *state, struct gm_sim_options *options)
+static void liar_options_randomize(struct story *story, uint64_t *state,
+                                   struct gm_sim_options *options)
 {
     options->liar_count = random_below(state, 3) != 0;
     options->lie = GM_SIM_LIE_WIDE;
@@ -314,7 +315,7 @@ static void liar_draw(struct story *story, uint64_t *state, struct gm_sim_option
 }
 
 /* Gives the cheater several keys, which may confirm each other's forgeries. */
-static void adversary_draw(uint64_t *state, struct gm_sim_options *options)
+static void liar_accomplices_add(uint64_t *state, struct gm_sim_options *options)
 {
     const size_t more = 1 + random_below(state, 3);
     options->worker_count += more;
@@ -323,13 +324,14 @@ static void adversary_draw(uint64_t *state, struct gm_sim_options *options)
     options->shuns_disputes = random_below(state, 2) == 0;
 }
 
-static struct gm_sim_options market_draw(struct story *story, struct gm_lab *labs, uint64_t seed)
+static struct gm_sim_options random_market_options(struct story *story, struct gm_lab *labs,
+                                                   uint64_t seed)
 {
     const enum mode mode = seed % (FED + 1) == 0 ? FED : (enum mode)(seed % FED);
     uint64_t state = seed;
     struct gm_sim_options options = gm_sim_calm(labs, GM_FAULTS_BUYERS, seed);
     for (size_t i = 0; i < GM_FAULTS_BUYERS; i++)
-        lab_draw(&labs[i], &state, i, mode);
+        random_job_init(&labs[i], &state, i, mode);
     story->hooks =
         (struct gm_story_hooks){broker_start_hook, broker_commit_hook, every_second_hook, story};
     story->part_count = seed % 3 == 0 ? 2 + random_below(&state, 4) / 3 : 1;
@@ -341,11 +343,11 @@ static struct gm_sim_options market_draw(struct story *story, struct gm_lab *lab
     options.price = 4 * GM_COST_UNIT + gm_draw_next(&state) % GM_COST_UNIT;
     options.check_every = 64;
     options.rebuild_every = 512;
-    liar_draw(story, &state, &options);
+    liar_options_randomize(story, &state, &options);
     if (mode == FED && random_below(&state, 2) == 0)
         options.misconduct = (enum gm_misconduct)(GM_FORGES_TOKENS + seed / (FED + 1) % 3);
     if (options.liar_count > 0 && mode != FEDERATED && random_below(&state, 2) == 0)
-        adversary_draw(&state, &options);
+        liar_accomplices_add(&state, &options);
     options.alone = random_below(&state, 3) != 0;
     options.crash_ppm = 2000 * random_below(&state, 3);
     options.twice_ppm = 30000 * random_below(&state, 2);
@@ -392,7 +394,7 @@ static void stall_report(struct story *story)
     struct gm_buf text;
     gm_buf_init(&text, SIZE_MAX);
     for (size_t i = 0; i < story->part_count; i++) {
-        const struct gm_faults *faults = partition_enter(story, i);
+        const struct gm_faults *faults = partition_select(story, i);
         struct gm_broker *broker = faults->at->broker;
         if (pending_work_name(&story->parts[i]) != NULL)
             (void)fprintf(stderr, "partition %zu waits for %s\n", i + 1,
@@ -414,7 +416,7 @@ static void final_checks_run(struct story *story)
     int64_t sent_nano = 0, forked_nano = 0;
     story->sim->market.options.faults.crash_ppm = 0;
     for (size_t i = 0; i < story->part_count; i++) {
-        struct gm_faults *faults = partition_enter(story, i);
+        struct gm_faults *faults = partition_select(story, i);
         sent_nano += gm_faults_ledger_check(faults);
         forked_nano += (int64_t)faults->forked_nano;
         gm_faults_weights_check(faults);
@@ -440,7 +442,7 @@ static void seed_run(uint64_t seed, uint64_t *counts)
     struct gm_lab labs[GM_FAULTS_BUYERS];
     struct story *story = calloc(1, sizeof *story);
     cr_assert_not_null(story);
-    const struct gm_sim_options options = market_draw(story, labs, seed);
+    const struct gm_sim_options options = random_market_options(story, labs, seed);
     for (size_t i = 0; i < story->part_count; i++) {
         struct gm_faults *faults = &story->parts[i].faults;
         faults->counts = counts;
@@ -456,13 +458,13 @@ static void seed_run(uint64_t seed, uint64_t *counts)
     struct gm_sim *sim = gm_sim_new(&options);
     sim->market.forges_zeros = seed % (2 * FED) == FED + SEGMENTS;
     for (size_t i = 0; i < story->part_count; i++)
-        gm_faults_clients_open(partition_enter(story, i), &story->parts->faults);
+        gm_faults_clients_open(partition_select(story, i), &story->parts->faults);
     if (!gm_sim_run_until(sim, LIMIT_MS + story->suspensions * UINT64_C(3600000), is_over))
         stall_report(story);
     final_checks_run(story);
     replay[0] = '\0';
     for (size_t i = 0; i < story->part_count; i++) {
-        gm_faults_disk_fini(partition_enter(story, i));
+        gm_faults_disk_fini(partition_select(story, i));
         free(story->parts[i].faults.postings);
     }
     gm_sim_free(sim);
@@ -472,7 +474,7 @@ static void seed_run(uint64_t seed, uint64_t *counts)
 }
 
 /* Returns the first kind of event below `end` that never occurred, or `end` if all did. */
-static size_t event_missing(const uint64_t *counts, size_t end)
+static size_t first_unseen_event(const uint64_t *counts, size_t end)
 {
     size_t event = 0;
     while (event < end && counts[event] > 0)
@@ -501,10 +503,10 @@ Test(market_faults, no_restore_lie_or_retry_costs_an_honest_party)
     (void)signal(SIGABRT, abort_handle);
     /* Any change to the broker changes what a seed does, so a short run may need a few extra seeds
        to cover all events. */
-    while (seed < end || (event_missing(counts, due) < due && seed < end + SPARE_SEEDS))
+    while (seed < end || (first_unseen_event(counts, due) < due && seed < end + SPARE_SEEDS))
         seed_run(seed++, counts);
     for (size_t i = 0; i < GM_FAULTS_EVENT_COUNT && count > 1; i++)
         (void)fprintf(stderr, "%8llu %s\n", (unsigned long long)counts[i], names[i]);
-    cr_assert_eq(event_missing(counts, due), due, "there were no %s",
-                 names[event_missing(counts, due)]);
+    cr_assert_eq(first_unseen_event(counts, due), due, "there were no %s",
+                 names[first_unseen_event(counts, due)]);
 }

@@ -31,13 +31,14 @@ Test(groups, a_job_takes_only_the_devices_that_shorten_its_steps)
     cr_assert_eq(gm_group_size(&large, 5, INFINITY), 4);
     cr_assert_eq(gm_group_size(&large, 8, gm_group_speedup_max_with_twin(1, 2)), 2);
     cr_assert_eq(gm_group_size(&large, 8, gm_group_speedup_max_with_twin(1, 0)), 1);
-    const struct gm_group_use use = gm_group_use_make(&(struct gm_recipe){0}, &small, 4, INFINITY);
+    const struct gm_group_use use =
+        gm_group_device_usage_estimate(&(struct gm_recipe){0}, &small, 4, INFINITY);
     gm_group_advice_append(&use, advice);
     cr_assert_eq(use.used, 1);
     cr_assert_not_null(strstr(advice, "a larger \"batch\" would"));
 }
 
-static void leads_expect(struct gm_group_slot *slots, const uint32_t leads[static 5])
+static void group_leaders_expect(struct gm_group_slot *slots, const uint32_t leads[static 5])
 {
     gm_group_assign(slots, 5);
     for (int i = 0; i < 5; i++)
@@ -51,24 +52,24 @@ Test(groups, idle_devices_are_divided_evenly_among_the_segments_of_their_group)
                                     {1, 0, true, NONE},
                                     {1, 0, true, NONE},
                                     {2, 0, true, NONE}};
-    leads_expect(slots, (uint32_t[]){NONE, 0, 0, 0, NONE});
+    group_leaders_expect(slots, (uint32_t[]){NONE, 0, 0, 0, NONE});
     slots[1] = (struct gm_group_slot){1, 8, false, 0};
-    leads_expect(slots, (uint32_t[]){NONE, NONE, 1, 0, NONE});
+    group_leaders_expect(slots, (uint32_t[]){NONE, NONE, 1, 0, NONE});
     slots[3].idle = false;
-    leads_expect(slots, (uint32_t[]){NONE, NONE, 1, NONE, NONE});
+    group_leaders_expect(slots, (uint32_t[]){NONE, NONE, 1, NONE, NONE});
     slots[0].devices_max = slots[1].devices_max = 1;
-    leads_expect(slots, (uint32_t[]){NONE, NONE, NONE, NONE, NONE});
+    group_leaders_expect(slots, (uint32_t[]){NONE, NONE, NONE, NONE, NONE});
 }
 
 Test(groups, a_hot_device_is_awaited_briefly_and_then_stays_out)
 {
     struct gm_group_breaks breaks = {0};
-    cr_assert(!gm_group_breaks_note(&breaks, true, 1000) &&
-              !gm_group_breaks_note(&breaks, false, 3000));
-    cr_assert(!gm_group_breaks_note(&breaks, true, 5000) &&
-              gm_group_breaks_note(&breaks, true, 8000));
-    cr_assert(gm_group_breaks_note(&breaks, false, 300000) &&
-              !gm_group_breaks_note(&breaks, false, 308000));
+    cr_assert(!gm_group_exclusion_update(&breaks, true, 1000) &&
+              !gm_group_exclusion_update(&breaks, false, 3000));
+    cr_assert(!gm_group_exclusion_update(&breaks, true, 5000) &&
+              gm_group_exclusion_update(&breaks, true, 8000));
+    cr_assert(gm_group_exclusion_update(&breaks, false, 300000) &&
+              !gm_group_exclusion_update(&breaks, false, 308000));
 }
 
 /* ---- groups in simulated markets ---- */
@@ -150,9 +151,9 @@ static void run_to(struct gm_sim *sim, uint32_t step)
             continue;
         const struct gm_broker *broker = gm_sim_broker(sim);
         seen.devices_max = (uint32_t)fmax(seen.devices_max, tip->device_count);
-        if (gm_broker_pace_known(broker, job, &tip->lease->key, tip->lease->slot))
-            seen.pace_max = fmax(seen.pace_max,
-                                 gm_broker_pace(broker, job, &tip->lease->key, tip->lease->slot));
+        if (gm_broker_has_measured_speed(broker, job, &tip->lease->key, tip->lease->slot))
+            seen.pace_max = fmax(seen.pace_max, gm_broker_slot_rate(broker, job, &tip->lease->key,
+                                                                    tip->lease->slot));
         gm_broker_segment_text(broker, job, tip, tip->lease->heard_mono_ms, seen.text);
     }
 }
@@ -245,8 +246,8 @@ Test(groups, lent_devices_count_as_computing_and_a_slow_checker_still_qualifies)
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const struct gm_broker_presence *presence = gm_broker_presence_of(broker, &tip->lease->key);
     cr_assert_gt(2 * presence->computing_ms, presence->connected_ms);
-    const double alone_rate =
-        1000 * (double)gm_broker_segment_flops(job, tip) / (double)gm_fit_replay_ms(LIMIT_MS);
+    const double alone_rate = 1000 * (double)gm_broker_segment_flops(job, tip) /
+                              (double)gm_fit_replay_time_max_ms(LIMIT_MS);
     cr_assert(gm_broker_replay_fits(broker, job, tip, alone_rate / 2));
     cr_assert(!gm_broker_replay_fits(broker, job, tip, alone_rate / (CARDS + 1)));
     (void)market_finish(sim);

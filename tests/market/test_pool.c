@@ -24,7 +24,7 @@ static uint32_t random_below(uint32_t bound)
     return (uint32_t)(gm_draw_next(&draws) % bound);
 }
 
-static void lab_draw(enum kind kind, uint64_t seed)
+static void random_job_init(enum kind kind, uint64_t seed)
 {
     struct gm_lab_options job = {
         .name = "pool", .seed = seed, .update_fanin = 8, .diverge_step = UINT32_MAX};
@@ -51,7 +51,7 @@ static void line_print(uint64_t now_ms, size_t who, const char *text)
 
 static struct gm_sim *pool_open(enum kind kind, uint64_t seed, uint64_t price)
 {
-    lab_draw(kind, seed);
+    random_job_init(kind, seed);
     struct gm_sim_options options = gm_sim_calm(&lab, 1, seed);
     gm_sim_pool_choose(&options);
     options.worker_count = (kind == TWINS ? 2 : 1) + random_below(2);
@@ -63,7 +63,7 @@ static struct gm_sim *pool_open(enum kind kind, uint64_t seed, uint64_t price)
     sim->at->config.price = sim->market.options.price = price;
     sim->at->config.segments = kind == IN_SHARDS ? GM_SEGMENTS_NEVER : GM_SEGMENTS_AUTO;
     GM_SIM_MUST(sim, gm_simulate_broker_start(sim->at, &err));
-    GM_SIM_MUST(sim, gm_simulate_submit(&sim->market, 0, &err));
+    GM_SIM_MUST(sim, gm_simulate_job_submit(&sim->market, 0, &err));
     return sim;
 }
 
@@ -118,7 +118,7 @@ static bool cancel_try(uint64_t seed, uint64_t price)
     return unstored;
 }
 
-static bool cancel_story(uint64_t seed)
+static bool cancel_scenario_run(uint64_t seed)
 {
     (void)cancel_try(seed, GM_COST_UNIT);
     return cancel_try(seed, 0);
@@ -126,7 +126,7 @@ static bool cancel_story(uint64_t seed)
 
 Test(pool, a_free_broker_keeps_every_step_that_a_paid_one_keeps)
 {
-    seeds_try(cancel_story);
+    seeds_try(cancel_scenario_run);
 }
 
 /* ---- a suspended or unreachable broker ---- */
@@ -141,7 +141,7 @@ static bool card_is_at_work(const struct gm_broker *broker)
     return false;
 }
 
-static bool absence_story(uint64_t seed, uint64_t (*leave)(struct gm_sim *sim))
+static bool broker_absence_scenario_run(uint64_t seed, uint64_t (*leave)(struct gm_sim *sim))
 {
     struct gm_sim *sim = pool_open((enum kind)(seed % KIND_COUNT), seed, 0);
     const struct gm_broker *broker = gm_sim_broker(sim);
@@ -166,24 +166,24 @@ static bool absence_story(uint64_t seed, uint64_t (*leave)(struct gm_sim *sim))
     return sleeps > 0;
 }
 
-static bool sleep_story(uint64_t seed)
+static bool broker_sleep_scenario_run(uint64_t seed)
 {
-    return absence_story(seed, gm_sim_broker_suspend);
+    return broker_absence_scenario_run(seed, gm_sim_broker_suspend);
 }
 
-static bool cut_story(uint64_t seed)
+static bool tunnel_cut_scenario_run(uint64_t seed)
 {
-    return absence_story(seed, gm_sim_tunnel_cut);
+    return broker_absence_scenario_run(seed, gm_sim_tunnel_cut);
 }
 
 Test(pool, no_worker_loses_anything_because_the_broker_was_suspended)
 {
-    seeds_try(sleep_story);
+    seeds_try(broker_sleep_scenario_run);
 }
 
 Test(pool, no_worker_loses_anything_because_its_tunnel_was_cut)
 {
-    seeds_try(cut_story);
+    seeds_try(tunnel_cut_scenario_run);
 }
 
 /* ---- the pool's slow trusted CPU ---- */
@@ -214,7 +214,7 @@ static bool cpu_has_shard(const struct gm_broker *broker, const struct gm_broker
     return false;
 }
 
-static bool late_card_story(uint64_t seed)
+static bool late_gpu_scenario_run(uint64_t seed)
 {
     struct gm_sim *sim = pool_open((enum kind)(seed % DILOCO), seed, 0);
     const struct gm_broker *broker = gm_sim_broker(sim);
@@ -231,13 +231,13 @@ static bool late_card_story(uint64_t seed)
 
 Test(pool, no_ready_card_waits_for_the_slow_cpu)
 {
-    seeds_try(late_card_story);
+    seeds_try(late_gpu_scenario_run);
 }
 
 /* ---- the quote ---- */
 
 /* Returns a random memory size: either plenty, or just about what one kind of task needs. */
-static uint64_t memory_draw(const struct gm_job_sizes *sizes)
+static uint64_t random_memory_bytes(const struct gm_job_sizes *sizes)
 {
     const uint64_t bytes = sizes->memory[random_below(GM_TASK_PACK + 1)].least_bytes;
     return bytes == 0 ? UINT64_C(1) << 30 : bytes - random_below(2);
@@ -253,14 +253,14 @@ static enum gm_status first_step_watch(void *started, struct gm_market_sim *mark
     return GM_OK;
 }
 
-static bool quote_story(uint64_t seed)
+static bool quote_scenario_run(uint64_t seed)
 {
     static struct gm_estimate_market market;
     struct gm_hash files[GM_LAB_FILES_MAX];
     struct gm_estimate_job sized;
     struct gm_simulated ran;
     bool started = false;
-    lab_draw((enum kind)(seed % KIND_COUNT), seed);
+    random_job_init((enum kind)(seed % KIND_COUNT), seed);
     const struct gm_simulate_job job = gm_lab_job(&lab, files);
     cr_assert_eq(gm_estimate_job_make(job.recipe, job.programs, 0, 1, &sized, NULL), GM_OK);
     for (int i = 0; i < 8; i++) {
@@ -278,8 +278,8 @@ static bool quote_story(uint64_t seed)
                                               .watch = first_step_watch,
                                               .watch_ctx = &started};
         options.segments = (enum gm_segments_policy)random_below(3);
-        options.trusted_memory_bytes = memory_draw(&sized.sizes);
-        options.memory_bytes = random_below(2) == 0 ? 1 << 30 : memory_draw(&sized.sizes);
+        options.trusted_memory_bytes = random_memory_bytes(&sized.sizes);
+        options.memory_bytes = random_below(2) == 0 ? 1 << 30 : random_memory_bytes(&sized.sizes);
         options.segment_bytes = random_below(4) == 0 ? 1 : 1 << 30;
         cr_assert_eq(gm_simulate_market(&options, &market, NULL), GM_OK);
         if (gm_estimate_make(&sized, &market, 0).seconds == 0)
@@ -295,5 +295,5 @@ static bool quote_story(uint64_t seed)
 
 Test(pool, a_quote_that_gives_a_time_belongs_to_a_job_that_starts)
 {
-    seeds_try(quote_story);
+    seeds_try(quote_scenario_run);
 }

@@ -20,7 +20,7 @@ static uint32_t random_or_zero(uint64_t *state, uint32_t bound)
     return random_below(state, 2) == 0 ? 0 : random_below(state, bound);
 }
 
-static void job_draw(struct gm_lab *lab, uint64_t *state, const char *name)
+static void random_job_init(struct gm_lab *lab, uint64_t *state, const char *name)
 {
     struct gm_lab_options job = {
         .name = name,
@@ -43,8 +43,8 @@ static void job_draw(struct gm_lab *lab, uint64_t *state, const char *name)
     gm_lab_init(lab, &job);
 }
 
-static struct gm_sim_options market_draw(struct gm_lab *labs, size_t count, uint64_t seed,
-                                         uint64_t *state)
+static struct gm_sim_options random_market_options(struct gm_lab *labs, size_t count, uint64_t seed,
+                                                   uint64_t *state)
 {
     struct gm_sim_options options = {
         .seed = seed,
@@ -90,8 +90,8 @@ static void seed_run(uint64_t seed)
     uint64_t state = seed;
     const size_t count = 1 + random_below(&state, JOBS_MAX);
     for (size_t i = 0; i < count; i++)
-        job_draw(&labs[i], &state, names[i]);
-    const struct gm_sim_options options = market_draw(labs, count, seed, &state);
+        random_job_init(&labs[i], &state, names[i]);
+    const struct gm_sim_options options = random_market_options(labs, count, seed, &state);
     struct gm_sim *sim = gm_sim_run_to_end(&options);
     for (size_t i = 0; i < count; i++) {
         const struct gm_lab_options *job = &labs[i].options;

@@ -63,7 +63,7 @@ static bool is_posting_for_lost_work(uint64_t number)
 }
 
 /* Accounts for a slashing. The part that was pay for lost work does not belong to the buyer. */
-static void forfeit_add(struct tally *tally, const struct gm_posting_token *posting)
+static void forfeit_posting_tally(struct tally *tally, const struct gm_posting_token *posting)
 {
     const uint64_t escrow_s = (uint64_t)GM_BROKER_HELD_DAYS * 24 * 3600;
     uint64_t nano = posting->moves[0].nano;
@@ -78,7 +78,7 @@ static void forfeit_add(struct tally *tally, const struct gm_posting_token *post
     tally->forfeited = true;
 }
 
-static void work_add(struct tally *tally, const struct gm_posting_token *posting)
+static void work_posting_tally(struct tally *tally, const struct gm_posting_token *posting)
 {
     const struct gm_posting_move *move = &posting->moves[0];
     tally->lost_count = tally->forfeited ? 0 : tally->lost_count;
@@ -103,9 +103,9 @@ static enum gm_status tally_add(void *ctx, const struct gm_entry *entry, struct 
         return GM_OK;
     if (posting.kind == GM_POSTING_PAY ||
         (posting.kind == GM_POSTING_TRUSTED_PAY && posting.note[0] == '\0'))
-        work_add(tally, &posting);
+        work_posting_tally(tally, &posting);
     else if (posting.kind == GM_POSTING_FORFEIT)
-        forfeit_add(tally, &posting);
+        forfeit_posting_tally(tally, &posting);
     else if (posting.kind == GM_POSTING_AMENDS)
         tally->due -= posting.moves[0].nano;
     return GM_OK;
@@ -198,7 +198,7 @@ static void seed_run(struct gm_lab *labs, uint64_t seed)
     operator_fund(sim, OPERATOR_NANO);
     for (uint32_t life = 0; life != sim->at->life;) {
         life = sim->at->life;
-        GM_SIM_MUST(sim, gm_simulate_broker_event(
+        GM_SIM_MUST(sim, gm_simulate_broker_event_handle(
                              sim->at, &(struct gm_broker_event){.kind = GM_BROKER_TICK}, &err));
     }
     buyer_payments_check(sim);

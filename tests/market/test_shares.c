@@ -77,7 +77,7 @@ static void test_job_init(struct entrant *entrant, const char *folder, struct gm
         (double)gm_segment_cost(&composed->recipe, &composed->programs).step_flops;
 }
 
-static struct gm_simulate_options options_of(struct contest contest, double step_flops)
+static struct gm_simulate_options contest_options_make(struct contest contest, double step_flops)
 {
     /* At this speed a shard takes about 5 s. */
     const uint64_t flops_per_s = (uint64_t)(step_flops / 20);
@@ -133,7 +133,7 @@ static double single_job_share(struct contest contest, double *at_work)
     jobs[SWEEP] = single.job;
     jobs[SWEEP].buyer = 1;
     jobs[SWEEP].weight = contest.single_weight;
-    const struct gm_simulate_options options = options_of(contest, sweep.step_flops);
+    const struct gm_simulate_options options = contest_options_make(contest, sweep.step_flops);
     cr_assert_eq(gm_simulate(&options, jobs, SWEEP + 1, &out, &err), GM_OK, "%s", err.text);
     double sweep_flops = 0;
     for (size_t i = 0; i < SWEEP; i++)
@@ -252,11 +252,12 @@ Test(shares, weights_in_segments)
 
 /* Returns how long `job_count` jobs take on twice as many new GPUs, when a second worker repeats
    each job's steps. */
-static double sweep_ms(const struct entrant *entrant, uint32_t job_count, bool draws_evenly)
+static double parallel_jobs_duration_ms(const struct entrant *entrant, uint32_t job_count,
+                                        bool draws_evenly)
 {
     const struct contest contest = {
         .workers = 2 * job_count, .house_speed = 0.1, .segments = true, .minutes = 1000};
-    struct gm_simulate_options options = options_of(contest, entrant->step_flops);
+    struct gm_simulate_options options = contest_options_make(contest, entrant->step_flops);
     struct gm_error err = {.text = ""};
     struct gm_simulated out;
     options.copy_count = job_count;
@@ -281,12 +282,14 @@ Test(shares, ten_cards_serve_five_jobs_with_twins_under_an_even_draw)
     cr_assert_eq(gm_blob_store_open(folder, 0, &store, NULL), GM_OK);
     test_job_init(&entrant, folder, store, 8);
     entrant.composed.recipe.replicate_ppm = GM_PPM;
-    const double alone_ms = sweep_ms(&entrant, 1, false);
-    cr_assert_gt(sweep_ms(&entrant, 5, false), 1.15 * alone_ms, "the weighted draw queues them");
+    const double alone_ms = parallel_jobs_duration_ms(&entrant, 1, false);
+    cr_assert_gt(parallel_jobs_duration_ms(&entrant, 5, false), 1.15 * alone_ms,
+                 "the weighted draw queues them");
     /* With seed 18, the slow trusted worker asks to repeat a segment before a second key has been
        drawn for it. */
     for (seed = 18; seed < 18 + gm_trials(20, 1, 1); seed++)
-        cr_assert_leq(sweep_ms(&entrant, 5, true), 1.15 * alone_ms, "seed %d", (int)seed);
+        cr_assert_leq(parallel_jobs_duration_ms(&entrant, 5, true), 1.15 * alone_ms, "seed %d",
+                      (int)seed);
     gm_composed_fini(&entrant.composed);
     gm_blob_store_close(store);
     gm_scratch_remove(folder);

@@ -56,7 +56,7 @@ static struct gm_sim_options market_options_make(uint64_t seed, bool segments, s
     return options;
 }
 
-static void room_set(struct gm_sim *sim, size_t machine, uint64_t segment_bytes)
+static void segment_memory_set(struct gm_sim *sim, size_t machine, uint64_t segment_bytes)
 {
     sim->market.machines[machine].segment_bytes = segment_bytes;
     gm_simulate_workers_stop(&sim->market, machine);
@@ -66,7 +66,7 @@ static void room_set(struct gm_sim *sim, size_t machine, uint64_t segment_bytes)
 /* Submits the job once all workers have connected. The trusted worker gets no room for segments. */
 static void job_submit(struct gm_sim *sim)
 {
-    room_set(sim, 0, 0);
+    segment_memory_set(sim, 0, 0);
     for (enum gm_simulate_event_kind kind; sim->market.now_ms < 2000;)
         GM_SIM_MUST(sim, gm_simulate_advance(&sim->market, &kind, &err));
     gm_sim_submit(sim, 0);
@@ -97,7 +97,7 @@ static void run_for(struct gm_sim *sim, uint64_t ms)
 /* ---- what a liar earns ---- */
 
 /* Returns the last worker's earliest lease that has a signed result, or NULL. */
-static const struct gm_broker_lease *first_result(const struct gm_sim *sim)
+static const struct gm_broker_lease *first_signed_lease(const struct gm_sim *sim)
 {
     const struct gm_broker *broker = gm_sim_broker(sim);
     const struct gm_key_public *key =
@@ -112,9 +112,9 @@ static const struct gm_broker_lease *first_result(const struct gm_sim *sim)
     return first;
 }
 
-static bool is_decided(const struct gm_sim *sim)
+static bool has_verdict_or_dispute(const struct gm_sim *sim)
 {
-    const struct gm_broker_lease *lease = first_result(sim);
+    const struct gm_broker_lease *lease = first_signed_lease(sim);
     return gm_sim_job(sim, 0)->segments.disputes > 0 ||
            (lease != NULL && lease->verdict != 0 && lease->verdict != GM_VERDICT_PENDING);
 }
@@ -133,8 +133,8 @@ static double lies_paid_share(bool segments, bool blind, int keys, double *saved
         *saved = (double)job->unreached.ppm / GM_PPM;
         if (blind)
             job->unreached.ppm = 0;
-        cr_assert(gm_sim_run_until(sim, HOUR_MS, is_decided), "seed %d", seed);
-        paid += first_result(sim)->verdict == GM_VERDICT_ACCEPTED;
+        cr_assert(gm_sim_run_until(sim, HOUR_MS, has_verdict_or_dispute), "seed %d", seed);
+        paid += first_signed_lease(sim)->verdict == GM_VERDICT_ACCEPTED;
         gm_sim_free(sim);
     }
     return (double)paid / keys;
@@ -186,7 +186,7 @@ Test(unreached, the_quote_prices_the_replays_that_the_broker_draws)
 
 /* ---- no worker is available for a replay ---- */
 
-static uint32_t owed_count(const struct gm_sim *sim)
+static uint32_t owed_pending_segment_count(const struct gm_sim *sim)
 {
     const struct gm_broker_job *job = gm_sim_job(sim, 0);
     uint32_t count = 0;
@@ -197,7 +197,7 @@ static uint32_t owed_count(const struct gm_sim *sim)
     return count;
 }
 
-static const char *text_of(const struct gm_sim *sim)
+static const char *job_status_text(const struct gm_sim *sim)
 {
     static char text[GM_WIRE_TEXT_MAX];
     (void)gm_broker_job_text(sim->at->broker, gm_sim_job(sim, 0),
@@ -210,17 +210,18 @@ static const char *text_of(const struct gm_sim *sim)
 static void expect_waiting(struct gm_sim *sim)
 {
     run_for(sim, HOUR_MS / 2);
-    const uint32_t count = owed_count(sim);
+    const uint32_t count = owed_pending_segment_count(sim);
     cr_assert_gt(count, 0);
     GM_SIM_MUST(sim, gm_simulate_broker_start(sim->at, &err));
     run_for(sim, 2 * HOUR_MS);
-    cr_assert_eq(owed_count(sim), count);
+    cr_assert_eq(owed_pending_segment_count(sim), count);
     cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_RUNNING);
-    cr_assert_not_null(strstr(text_of(sim), "no other key is connected that could repeat it"), "%s",
-                       text_of(sim));
-    room_set(sim, 1, sim->market.machines[2].segment_bytes);
+    cr_assert_not_null(
+        strstr(job_status_text(sim), "no other key is connected that could repeat it"), "%s",
+        job_status_text(sim));
+    segment_memory_set(sim, 1, sim->market.machines[2].segment_bytes);
     run_for(sim, HOUR_MS);
-    cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_DONE, "%s", text_of(sim));
+    cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_DONE, "%s", job_status_text(sim));
     cr_assert(gm_sim_job(sim, 0)->segments.replayed > 0 &&
               gm_sim_job(sim, 0)->segments.unreplayed == 0);
     cr_assert_gt(gm_sim_earned(sim, 2), 0);
@@ -234,12 +235,12 @@ static struct gm_sim *lone_market_open(uint64_t features, uint64_t price)
     options.price = price;
     struct gm_sim *sim = gm_sim_new(&options);
     sim->market.machines[2].features = features;
-    room_set(sim, 1, 0);
+    segment_memory_set(sim, 1, 0);
     job_submit(sim);
     return sim;
 }
 
-static void unreached_set(struct gm_sim *sim, uint32_t ppm, uint32_t older_ppm)
+static void unauditable_share_set(struct gm_sim *sim, uint32_t ppm, uint32_t older_ppm)
 {
     struct gm_broker_job *job = sim->at->broker->jobs[0];
     job->unreached = (struct gm_audit_unreached){ppm, older_ppm};
@@ -250,7 +251,7 @@ Test(unreached, pay_and_job_wait_for_a_replay_that_is_owed)
 {
     lab_make(2, 8);
     struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, GM_COST_UNIT);
-    unreached_set(sim, GM_PPM, GM_PPM);
+    unauditable_share_set(sim, GM_PPM, GM_PPM);
     expect_waiting(sim);
 }
 
@@ -258,7 +259,7 @@ Test(unreached, a_free_job_ends_without_that_replay_and_says_so)
 {
     lab_make(2, 8);
     struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, 0);
-    unreached_set(sim, GM_PPM, GM_PPM);
+    unauditable_share_set(sim, GM_PPM, GM_PPM);
     cr_assert(gm_sim_run(sim, HOUR_MS));
     cr_assert_eq(gm_sim_job(sim, 0)->segments.unreplayed, 8);
     gm_sim_free(sim);
@@ -269,7 +270,7 @@ Test(unreached, replicas_of_diloco_wait_too)
 {
     gm_lab_rounds_init(&lab, &(struct gm_lab_rounds){.replicas = 2, .inner_steps = 2, .steps = 4});
     struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, GM_COST_UNIT);
-    unreached_set(sim, GM_PPM, GM_PPM);
+    unauditable_share_set(sim, GM_PPM, GM_PPM);
     expect_waiting(sim);
 }
 
@@ -277,11 +278,11 @@ Test(unreached, claiming_to_be_old_brings_the_replays_for_the_smaller_reach)
 {
     lab_make(2, 8);
     struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, GM_COST_UNIT);
-    unreached_set(sim, 0, GM_PPM);
+    unauditable_share_set(sim, 0, GM_PPM);
     cr_assert(gm_sim_run(sim, HOUR_MS));
     gm_sim_free(sim);
     sim = lone_market_open(GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED, GM_COST_UNIT);
-    unreached_set(sim, 0, GM_PPM);
+    unauditable_share_set(sim, 0, GM_PPM);
     expect_waiting(sim);
 }
 
@@ -314,7 +315,7 @@ Test(unreached, a_drawn_key_that_never_begins_its_replay_is_replaced)
     struct gm_broker_worker *worker;
     cr_assert_eq(gm_broker_worker_get(sim->at->broker, key, &worker), GM_OK);
     gm_broker_trust_add(worker, 1000 * sim->market.jobs->cost.step_flops);
-    room_set(sim, 0, 0);
+    segment_memory_set(sim, 0, 0);
     for (enum gm_simulate_event_kind kind; sim->market.now_ms < 60000;) {
         GM_SIM_MUST(sim, gm_simulate_advance(&sim->market, &kind, &err));
         /* The idle worker stops waking, so its last request for work expires. */
@@ -322,15 +323,15 @@ Test(unreached, a_drawn_key_that_never_begins_its_replay_is_replaced)
             sim->market.machines[IDLER].wakes_ms = HOUR_MS;
     }
     gm_sim_submit(sim, 0);
-    unreached_set(sim, GM_PPM, GM_PPM);
+    unauditable_share_set(sim, GM_PPM, GM_PPM);
 
     idle_for(sim, key, wait_ms * 9 / 10);
-    cr_assert_eq(owed_count(sim), 1, "%s", text_of(sim));
+    cr_assert_eq(owed_pending_segment_count(sim), 1, "%s", job_status_text(sim));
     cr_assert(gm_key_public_equal(&gm_sim_job(sim, 0)->segments.at[0]->checker, key));
     idle_for(sim, key, wait_ms / 2);
     const struct gm_broker_strike *strike = gm_sim_job(sim, 0)->segments.second.strikes;
     cr_assert(gm_key_public_equal(&strike->key, key) && strike->count == GM_BROKER_STRIKES_MAX);
-    cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_DONE, "%s", text_of(sim));
+    cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_DONE, "%s", job_status_text(sim));
     cr_assert_eq(gm_sim_job(sim, 0)->segments.replayed, 1);
     for (size_t i = 1; i <= IDLER; i++)
         cr_assert(!gm_sim_banned(sim, i) && (gm_sim_earned(sim, i) == 0) == (i == IDLER));
@@ -411,7 +412,7 @@ Test(unreached, a_segment_whose_audit_passes_the_bound_waits_for_a_replay)
 
 static bool has_result(const struct gm_sim *sim)
 {
-    return first_result(sim) != NULL;
+    return first_signed_lease(sim) != NULL;
 }
 
 /* The worker lacks GM_FEATURE_BOUNDED, so only the broker limits the planning of its audit. */
@@ -423,7 +424,7 @@ Test(unreached, a_shard_whose_audit_passes_the_bound_is_replayed_before_it_is_pa
         struct gm_sim *sim = market_open(&options, GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED);
         const bool attested = gm_sim_run_until(sim, HOUR_MS / 60, has_result);
         if (attested) {
-            cr_assert_eq(first_result(sim)->audit, GM_BROKER_AUDIT_FAILED);
+            cr_assert_eq(first_signed_lease(sim)->audit, GM_BROKER_AUDIT_FAILED);
             cr_assert(gm_sim_run(sim, HOUR_MS));
             cr_assert(gm_sim_banned(sim, 1) && gm_sim_earned(sim, 1) == 0);
             gm_sim_expect_alone(sim, 0, &lab, GM_JOB_DONE, 1, seed);

@@ -13,7 +13,8 @@
 enum { PART = 1 << 19 };
 
 /* Fills `count` bf16 values of a parameter, four from each step of a xorshift generator. */
-static void part_fill(const struct gm_param *param, uint64_t *state, uint16_t *out, uint64_t count)
+static void param_values_fill(const struct gm_param *param, uint64_t *state, uint16_t *out,
+                              uint64_t count)
 {
     const bool random = param->init == GM_INIT_NORMAL || param->init == GM_INIT_UNIFORM;
     const double bound = param->init == GM_INIT_NORMAL ? 1.732 * param->scale : param->scale;
@@ -40,7 +41,7 @@ static enum gm_status params_write(const struct gm_model *model,
     for (uint32_t i = 0; i < model->param_count; i++) {
         for (uint64_t left = gm_tensor_count(&model->params[i].desc); left > 0;) {
             const uint64_t count = left < PART ? left : PART;
-            part_fill(&model->params[i], &state, part, count);
+            param_values_fill(&model->params[i], &state, part, count);
             GM_TRY(gm_safetensors_writer_write(writer, part, count * sizeof *part, err));
             left -= count;
         }

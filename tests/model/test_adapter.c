@@ -35,7 +35,7 @@ static struct gm_model *model_new(const char *text)
 }
 
 /* Returns the model with a LoRA adapter on every second linear layer. */
-static struct gm_model *adapted_new(const char *text, bool rslora)
+static struct gm_model *lora_model_new(const char *text, bool rslora)
 {
     struct gm_error err = {0};
     struct gm_model *base = model_new(text), *adapted;
@@ -111,7 +111,7 @@ static float *element_at(const struct matrix *m, uint64_t out, uint64_t in)
     return &m->data[m->in_out ? in * m->out + out : out * m->in + in];
 }
 
-static void close_check(double found, double want, const char *name)
+static void near_equal_check(double found, double want, const char *name)
 {
     cr_assert(fabs(found - want) <= 2e-4 * (1 + fabs(want)), "%s: %g, expected %g", name, found,
               want);
@@ -125,20 +125,20 @@ static void lora_gradients_check(const struct matrix *dw, const float *a, const 
             double sum = 0;
             for (uint64_t o = 0; o < dw->out; o++)
                 sum += (double)b[o * RANK + k] * (double)*element_at(dw, o, i);
-            close_check((double)da[k * dw->in + i], scale * sum, name);
+            near_equal_check((double)da[k * dw->in + i], scale * sum, name);
         }
         for (uint64_t o = 0; o < dw->out; o++) {
             double sum = 0;
             for (uint64_t i = 0; i < dw->in; i++)
                 sum += (double)*element_at(dw, o, i) * (double)a[k * dw->in + i];
-            close_check((double)db[o * RANK + k], scale * sum, name);
+            near_equal_check((double)db[o * RANK + k], scale * sum, name);
         }
     }
 }
 
 static void adapter_check(const char *config, bool rslora)
 {
-    struct gm_model *adapted = adapted_new(config, rslora);
+    struct gm_model *adapted = lora_model_new(config, rslora);
     const struct gm_model *base = adapted->base;
     float **lora = weights_new(adapted, 1), **frozen = weights_new(base, 2);
     const double scale = rslora ? 5 / sqrt(RANK) : 5.0 / RANK;
@@ -149,7 +149,7 @@ static void adapter_check(const char *config, bool rslora)
     for (int pass = 0; pass < 2; pass++) {
         void **whole = pass == 0 ? NULL : gradients_of(base, frozen, NULL, &whole_count);
         if (pass == 1)
-            close_check((double)*(float *)own[0], (double)*(float *)whole[0], "loss");
+            near_equal_check((double)*(float *)own[0], (double)*(float *)whole[0], "loss");
         for (uint32_t i = 0; i < base->param_count; i++) {
             const uint32_t a = gm_adapter_find(adapted, &base->params[i]);
             if (a == UINT32_MAX)
@@ -189,7 +189,7 @@ Test(adapter, says_and_learns_what_the_merged_model_would)
 
 Test(adapter, begins_without_a_word)
 {
-    struct gm_model *adapted = adapted_new(llama, false);
+    struct gm_model *adapted = lora_model_new(llama, false);
     for (uint32_t i = 0; i < adapted->param_count; i++) {
         const struct gm_param *param = &adapted->params[i];
         const bool is_b = strstr(param->name, ".lora_B.") != NULL;

@@ -56,7 +56,7 @@ static json_t *properties_at(const char *path)
     return properties;
 }
 
-static void range_note(json_t *form, double low, double high)
+static void schema_range_widen(json_t *form, double low, double high)
 {
     const json_t *seen = json_object_get(form, "range");
     if (seen != NULL) {
@@ -92,9 +92,9 @@ static void field_check(const char *path, const struct gm_field *field)
     cr_assert_not_null(form, "%s in \"%s\" is of the type %s", field->name, path,
                        types[field->kind]);
     if (field->kind == GM_FIELD_U64)
-        range_note(form, (double)field->min, (double)field->max);
+        schema_range_widen(form, (double)field->min, (double)field->max);
     if (field->kind == GM_FIELD_REAL)
-        range_note(form, field->low, field->high);
+        schema_range_widen(form, field->low, field->high);
     if (field->kind == GM_FIELD_CHOICE)
         choices_check(form, field->choices);
 }

@@ -153,7 +153,7 @@ static void norms_sort(struct rig *rig, uint32_t without, double *out)
 
 /* Runs the outer step and returns the next state. Checks that it is finite, and has the weights
    that workers get by applying its newest update. */
-static void **outer_run(struct rig *rig)
+static void **outer_step_run(struct rig *rig)
 {
     const void *inputs[STATE + 2 * REPLICAS_MAX + 1];
     void **next = run_outputs_new(rig->outer);
@@ -206,7 +206,7 @@ static void round_check(struct rig *rig)
             gradient[i] += clip * flat_element(rig, way, i) / rig->replicas;
         run_tensors_free(way, PARAMS);
     }
-    void **next = outer_run(rig);
+    void **next = outer_step_run(rig);
     for (size_t i = 0; i < rig->count; i++) {
         const double momentum = MOMENTUM * flat_element(rig, rig->state + MOMENTA, i) + gradient[i];
         const double aim =
@@ -246,7 +246,7 @@ Test(outer_step, updates_of_zeros_change_nothing)
     struct rig rig;
     rig_open(&rig, 4, 130);
     for (int moving = 0; moving < 2; moving++) {
-        void **next = outer_run(&rig);
+        void **next = outer_step_run(&rig);
         for (int p = 0; p < PARAMS; p++)
             cr_assert_arr_eq(next[p], rig.state[p], param_element_count(&rig, p) * sizeof(float));
         cr_assert_float_eq(*(float *)next[GRAD_SQUARES], 0, 1e-28);
@@ -304,11 +304,11 @@ static double gradient_bound(struct rig *rig, uint32_t liar, double *high)
 }
 
 /* Returns how far the poisoned update has moved the outer gradient, as a fraction of the bound. */
-static double poison_check(struct rig *rig, uint32_t liar, void **honest)
+static double poisoned_update_check(struct rig *rig, uint32_t liar, void **honest)
 {
     double high, gradient = 0, aim = 0, weights = 0, owed = 0;
     const double bound = gradient_bound(rig, liar, &high), slack = 1.0001;
-    void **next = outer_run(rig);
+    void **next = outer_step_run(rig);
     for (size_t i = 0; i < rig->count; i++) {
         gradient = hypot(gradient, flat_element(rig, next + MOMENTA, i) -
                                        flat_element(rig, honest + MOMENTA, i));
@@ -324,10 +324,10 @@ static double poison_check(struct rig *rig, uint32_t liar, void **honest)
     return gradient / bound;
 }
 
-static double poisons_check(struct rig *rig, uint32_t liar)
+static double poisoned_updates_check(struct rig *rig, uint32_t liar)
 {
     static const float losses[POISONS] = {3e38f, NAN, -1, -INFINITY, 1e-45f, 0, INFINITY};
-    void **honest = outer_run(rig);
+    void **honest = outer_step_run(rig);
     uint32_t *own = rig->updates[liar];
     double most = 0;
     rig->updates[liar] = calloc(rig->words, sizeof *own);
@@ -335,7 +335,7 @@ static double poisons_check(struct rig *rig, uint32_t liar)
         for (size_t i = 0; i < rig->words; i++)
             rig->updates[liar][i] = word_poison(rig, poison, own[i], i % GM_INT4_GROUP_WORDS == 0);
         rig->losses[liar] = losses[poison];
-        most = fmax(most, poison_check(rig, liar, honest));
+        most = fmax(most, poisoned_update_check(rig, liar, honest));
     }
     free(own);
     state_replace(rig, honest);
@@ -351,7 +351,7 @@ Test(outer_step, one_poisoned_replica_stays_within_the_bound)
         rig_open(&rig, replicas[i], 130);
         for (uint32_t round = 0; round < 16; round++) {
             updates_make(&rig, round % 2 == 0 ? 1 : 10);
-            most = fmax(most, poisons_check(&rig, word_draw(&rig) % rig.replicas));
+            most = fmax(most, poisoned_updates_check(&rig, word_draw(&rig) % rig.replicas));
         }
         cr_assert_gt(most, 0.95, "no poison came near the bound: %g", most);
         rig_close(&rig);

@@ -76,7 +76,7 @@ static void objectives_append(const struct gm_model *model, struct gm_buf *all)
 
 /* Appends the packed programs, in the shapes from which train/compose/compose_batches.c reads its
    costs. */
-static void packed_append(const struct gm_model *model, struct gm_buf *all)
+static void packed_programs_append(const struct gm_model *model, struct gm_buf *all)
 {
     const struct gm_dpo dpo = {.beta = 0.1, .reference_copy = true};
     struct gm_error err = {0};
@@ -96,7 +96,7 @@ static void packed_append(const struct gm_model *model, struct gm_buf *all)
     }
 }
 
-static void arrays_append(const struct gm_model *model, struct gm_buf *all)
+static void array_programs_append(const struct gm_model *model, struct gm_buf *all)
 {
     struct gm_error err = {0};
     struct gm_program *program;
@@ -193,14 +193,14 @@ Test(released, every_family_keeps_the_programs_of_its_objectives)
 Test(released, every_family_keeps_its_packed_programs_and_their_costs)
 {
     for (size_t i = 0; i < FAMILY_CONFIGS; i++)
-        hash_expect(family_configs[i], packed_append, pinned[i].packed);
+        hash_expect(family_configs[i], packed_programs_append, pinned[i].packed);
 }
 
 Test(released, models_of_arrays_keep_their_programs)
 {
     hash_expect("{\"model_type\":\"gradmill-mlp\",\"inputs\":2,\"hidden\":[5,4],\"outputs\":3}",
-                arrays_append, "f27ea5a6973dc24f");
+                array_programs_append, "f27ea5a6973dc24f");
     hash_expect("{\"model_type\":\"gradmill-convnet\",\"input\":[1,8,8],\"channels\":[2,3],"
                 "\"kernel\":3,\"pool\":2,\"hidden\":[5],\"outputs\":4}",
-                arrays_append, "72ed4b43f1be180b");
+                array_programs_append, "72ed4b43f1be180b");
 }

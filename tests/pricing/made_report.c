@@ -58,9 +58,9 @@ int main(int argc, char **argv)
     if (lease != 0)
         proofs_add(lease, (enum gm_profile)profile);
     if (cpus >= 0)
-        gm_conditions_share_set(report, GM_CONDITIONS_CPUS, cpus);
+        gm_conditions_share_figure_add(report, GM_CONDITIONS_CPUS, cpus);
     if (gpu >= 0)
-        gm_conditions_share_set(report, 0, gpu);
+        gm_conditions_share_figure_add(report, 0, gpu);
     gm_buf_init(&bytes, GM_REPORT_BYTES_MAX);
     must(gm_report_sign(report, &worker, &bytes, NULL) == GM_OK);
     must(gm_file_write(argv[1], 0644, gm_buf_view(&bytes), NULL) == GM_OK);

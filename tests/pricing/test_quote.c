@@ -8,7 +8,7 @@ static struct gm_quote quote;
 
 /* Prices the report, and returns how many devices have a proven rate. The second device's note must
    contain `note`. */
-static int proven_count(const char *note)
+static int proven_device_count(const char *note)
 {
     gm_quote_make(&quote, report, &basis);
     cr_assert_not_null(strstr(quote.devices[1].note, note), "%s", quote.devices[1].note);
@@ -22,12 +22,12 @@ Test(quote, a_trusted_proof_replaces_the_claim_and_counts_fully)
     proof_add(1, 1, 0, false);
     basis.trusted = keys;
     basis.trusted_count = 0;
-    cr_assert_eq(proven_count("--trust"), 0);
+    cr_assert_eq(proven_device_count("--trust"), 0);
     cr_assert_float_eq(quote.per_hour, 2 * CLAIMED * 1e-12 * 0.02 * 0.25, 1e-15);
     basis.trusted_count = 1;
-    cr_assert(proven_count("") == 0 && quote.flops_per_s == 0);
+    cr_assert(proven_device_count("") == 0 && quote.flops_per_s == 0);
     basis.trusted_count = 2;
-    cr_assert_eq(proven_count(""), 1, "%s", quote.devices[1].note);
+    cr_assert_eq(proven_device_count(""), 1, "%s", quote.devices[1].note);
     const double rate = (double)quote.devices[1].proven.flops_per_s;
     cr_assert(rate > 0 && rate < CLAIMED && quote.devices[1].claimed_flops_per_s == CLAIMED);
     cr_assert_float_eq(quote.flops_per_s, rate, 1e-3);
@@ -86,14 +86,14 @@ Test(quote, proofs_add_up_only_if_they_are_of_one_time_and_of_different_leases)
     fixture_open();
     proof_add(0, 1, 0, false);
     proof_add(1, 2, 0, false);
-    cr_assert_eq(proven_count(""), 2);
+    cr_assert_eq(proven_device_count(""), 2);
     cr_assert_float_eq(quote.flops_per_s, 2 * (double)quote.devices[0].proven.flops_per_s, 1e-3);
     report->proof_count = 1;
     proof_add(1, 2, 60, false);
-    cr_assert_eq(proven_count("another time"), 1);
+    cr_assert_eq(proven_device_count("another time"), 1);
     report->proof_count = 1;
     proof_add(1, 1, 0, false);
-    cr_assert_eq(proven_count("same lease"), 1);
+    cr_assert_eq(proven_device_count("same lease"), 1);
     fixture_close();
 }
 
@@ -102,7 +102,7 @@ Test(quote, a_cpu_counts_once_and_contradicting_claims_count_for_nothing)
     fixture_open();
     proof_add(1, 1, 0, false);
     report->devices[1].info.cpu_again = true;
-    cr_assert_eq(proven_count("counted once"), 0);
+    cr_assert_eq(proven_device_count("counted once"), 0);
     cr_assert(quote.per_hour > 0 && quote.per_hour == quote.devices[0].price.per_hour);
     report->devices[0].figures.list[0].flops = (GM_PRICE_OUTSIDE + UINT64_C(1)) * CLAIMED;
     gm_quote_make(&quote, report, &basis);
@@ -115,10 +115,10 @@ Test(quote, memory_counts_once_beside_a_proven_rate_and_never_below_its_claim)
     fixture_open();
     proof_add(0, 1, 60, true);
     proof_add(1, 2, 90, true);
-    cr_assert(proven_count("") == 0 && !quote.devices[0].facts.memory_proven);
+    cr_assert(proven_device_count("") == 0 && !quote.devices[0].facts.memory_proven);
     proof_add(0, 3, 0, false);
     proof_add(1, 4, 0, false);
-    cr_assert_eq(proven_count(""), 2);
+    cr_assert_eq(proven_device_count(""), 2);
     const struct gm_price_facts *first = &quote.devices[0].facts;
     cr_assert(first->memory_proven && first->memory_bytes > 0 &&
               !quote.devices[1].facts.memory_proven);
@@ -146,9 +146,9 @@ Test(quote, a_policy_sets_prices_and_lets_proofs_expire)
     proof_add(1, 1, 0, false);
     cr_assert_eq(policy_read("{\"proof_age_max\": \"1d\", \"claimed_share\": 0}"), GM_OK);
     basis.now_s = START_S + DAY_S;
-    cr_assert(proven_count("") == 1 && quote.per_hour > 0);
+    cr_assert(proven_device_count("") == 1 && quote.per_hour > 0);
     basis.now_s++;
-    cr_assert(proven_count("proof_age_max") == 0 && quote.per_hour == 0);
+    cr_assert(proven_device_count("proof_age_max") == 0 && quote.per_hour == 0);
     fixture_close();
 }
 

@@ -22,7 +22,8 @@ struct stream {
 };
 
 /* Streams the tensors to `tap` interleaved at random, in pieces of any size that a tap may get. */
-static enum gm_status stream_tap(void *ctx, const struct gm_tap *tap, struct gm_error *err)
+static enum gm_status tensors_stream_to_tap(void *ctx, const struct gm_tap *tap,
+                                            struct gm_error *err)
 {
     struct stream *s = ctx;
     uint64_t at[VALUES] = {0};
@@ -110,8 +111,9 @@ Test(answer_open, any_pieces_give_the_chunks_and_siblings_of_the_whole_blob)
         struct stream s;
         struct gm_error err = {0};
         stream_init(&s, seed);
-        cr_assert_eq(gm_answer_open(&s.needs, &(struct gm_audit_values){&s, stream_tap}, &err),
-                     GM_OK, "%s", err.text);
+        cr_assert_eq(
+            gm_answer_open(&s.needs, &(struct gm_audit_values){&s, tensors_stream_to_tap}, &err),
+            GM_OK, "%s", err.text);
         for (gm_value v = 0; v < VALUES; v++)
             opening_matches_blob_check(&s.list[v], s.data[v]);
         stream_fini(&s);
@@ -124,8 +126,9 @@ Test(answer_open, missing_repeated_and_split_pieces_are_errors)
         struct stream s;
         stream_init(&s, 1);
         s.fault = fault;
-        cr_assert_eq(gm_answer_open(&s.needs, &(struct gm_audit_values){&s, stream_tap}, NULL),
-                     fault == SHORT ? GM_NOT_FOUND : GM_INVALID);
+        cr_assert_eq(
+            gm_answer_open(&s.needs, &(struct gm_audit_values){&s, tensors_stream_to_tap}, NULL),
+            fault == SHORT ? GM_NOT_FOUND : GM_INVALID);
         stream_fini(&s);
     }
 }

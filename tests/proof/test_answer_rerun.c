@@ -97,13 +97,14 @@ static void rig_end(struct rig *rig)
     gm_executor_free(rig->executor);
 }
 
-static enum gm_status values_tap(void *ctx, const struct gm_tap *tap, struct gm_error *err)
+static enum gm_status values_stream_to_tap(void *ctx, const struct gm_tap *tap,
+                                           struct gm_error *err)
 {
     const struct rig *rig = ctx;
     return gm_executor_tap(rig->executor, tap, err);
 }
 
-static void outputs_are_intact(const struct rig *rig)
+static void expect_outputs_intact(const struct rig *rig)
 {
     for (uint32_t j = 0; j < rig->result.output_count; j++) {
         const struct gm_task_output *output = &rig->result.outputs[j];
@@ -133,22 +134,22 @@ static void same_answer_check(struct rig *rig, enum gm_challenge_kind kind, cons
     gm_buf_init(&streamed, GM_AUDIT_ANSWER_MAX);
     counted.runs = 0;
     cr_assert_eq(gm_audit_answer_make(&audit, rig->result.records, rig->result.record_count,
-                                      &(struct gm_audit_values){rig, values_tap}, &known, &streamed,
-                                      &err),
+                                      &(struct gm_audit_values){rig, values_stream_to_tap}, &known,
+                                      &streamed, &err),
                  GM_OK, "%s: %s", text, err.text);
     cr_assert_eq(counted.runs, scene->task.iterations, "%s", text);
     cr_assert(gm_bytes_equal(gm_buf_view(&streamed), gm_buf_view(&whole)), "%s", text);
     cr_assert_eq(scene_check(scene, gm_buf_view(&streamed)).outcome, GM_AUDIT_RIGHT, "%s", text);
-    outputs_are_intact(rig);
+    expect_outputs_intact(rig);
     gm_buf_fini(&whole);
     gm_buf_fini(&streamed);
 }
 
-/* ballast_take() allocates all of a device's remaining memory, if that is below 2^BALLAST_BITS
-   bytes. */
+/* free_memory_exhaust() allocates all of a device's remaining memory, if that is below
+   2^BALLAST_BITS bytes. */
 enum { BALLAST_BITS = 26 };
 
-static void ballast_take(struct gm_device *device, struct gm_buffer **ballast)
+static void free_memory_exhaust(struct gm_device *device, struct gm_buffer **ballast)
 {
     for (int bit = BALLAST_BITS; bit-- > 0;) {
         if (device->ops->buffer_new(device, (uint64_t)1 << bit, &ballast[bit], NULL) != GM_OK)
@@ -162,7 +163,7 @@ static void scene_answers_check(struct scene *scene, struct gm_device *device, c
     struct gm_error err = {0};
     struct rig rig = {.scene = scene, .device = device};
     cr_assert_eq(rig_run(&rig, &err), GM_OK, "%s: %s", text, err.text);
-    ballast_take(device, ballast);
+    free_memory_exhaust(device, ballast);
     same_answer_check(&rig, GM_CHALLENGE_FULL_SET, text);
     same_answer_check(&rig, GM_CHALLENGE_OPERATION, text);
     for (int bit = 0; bit < BALLAST_BITS; bit++)

@@ -24,7 +24,7 @@ struct layer {
     struct gm_tensor in[INPUTS_MAX], out[OUTPUTS_MAX];
 };
 
-static gm_value input(struct gm_builder *b, const char *name, uint64_t rows, uint64_t cols)
+static gm_value input_add(struct gm_builder *b, const char *name, uint64_t rows, uint64_t cols)
 {
     return gm_builder_input(b, GM_SOURCE_TENSOR, name,
                             gm_tensor_desc_make(GM_DTYPE_F32, 3, (uint64_t[]){1, rows, cols}));
@@ -42,14 +42,14 @@ static struct gm_program *program_of(struct sizes z, bool goes_on)
     const uint64_t keys = z.key_heads * z.dim, values = z.heads * z.dim, n = 2 * keys + values;
     struct gm_builder *b = gm_builder_new();
     gm_value in[INPUTS_MAX] = {0}, out[OUTPUTS_MAX];
-    in[X] = input(b, "x", z.tokens, n);
-    in[W] = input(b, "w", n, TAPS);
-    in[GATES] = input(b, "gates", z.tokens, 2 * z.heads);
+    in[X] = input_add(b, "x", z.tokens, n);
+    in[W] = input_add(b, "w", n, TAPS);
+    in[GATES] = input_add(b, "gates", z.tokens, 2 * z.heads);
     in[OFFSETS] = gm_builder_input(b, GM_SOURCE_DATA, "offsets",
                                    gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){1, z.tokens}));
-    in[DY] = goes_on ? input(b, "past", TAPS - 1, n) : input(b, "dy", z.tokens, values);
+    in[DY] = goes_on ? input_add(b, "past", TAPS - 1, n) : input_add(b, "dy", z.tokens, values);
     if (goes_on)
-        in[STATE] = input(b, "state", values, z.dim);
+        in[STATE] = input_add(b, "state", values, z.dim);
     const gm_value y =
         gm_builder_node(b, GM_OP_CAUSAL_CONV, 3 + goes_on,
                         (gm_value[]){in[X], in[W], in[OFFSETS], in[PAST]}, NULL, 0, NULL);

@@ -17,7 +17,8 @@
 
 enum { KIB = 1024, MIB = 1024 * KIB };
 
-static gm_value input(struct gm_builder *b, const char *name, uint32_t rank, const uint64_t *dims)
+static gm_value input_add(struct gm_builder *b, const char *name, uint32_t rank,
+                          const uint64_t *dims)
 {
     return gm_builder_input(b, GM_SOURCE_TENSOR, name,
                             gm_tensor_desc_make(GM_DTYPE_F32, rank, dims));
@@ -35,7 +36,7 @@ static gm_value matmul(struct gm_builder *b, gm_value x, gm_value y, bool trans_
                            (uint64_t[]){0, trans_b, batched}, 0, NULL);
 }
 
-static struct gm_program *finish(struct gm_builder *b)
+static struct gm_program *program_finish(struct gm_builder *b)
 {
     struct gm_program *program;
     struct gm_error err = {.text = ""};
@@ -45,17 +46,19 @@ static struct gm_program *finish(struct gm_builder *b)
 
 /* ---- recomputing any region of the output ---- */
 
-static struct gm_program *lone_program(const uint64_t axes[4], uint64_t x_cols, uint64_t y_cols)
+static struct gm_program *single_permute_program(const uint64_t axes[4], uint64_t x_cols,
+                                                 uint64_t y_cols)
 {
     const uint64_t count = axes[0] * axes[1] * axes[2] * axes[3];
     struct gm_builder *b = gm_builder_new();
-    const gm_value x = input(b, "x", DIMS(count / x_cols, x_cols));
+    const gm_value x = input_add(b, "x", DIMS(count / x_cols, x_cols));
     gm_builder_output(b, "y",
                       permute(b, x, axes[1], axes[2], axes[3], DIMS(count / y_cols, y_cols)));
-    return finish(b);
+    return program_finish(b);
 }
 
-static void part_of(const struct gm_program *program, struct gm_region wanted, struct gm_part *part)
+static void region_part_plan(const struct gm_program *program, struct gm_region wanted,
+                             struct gm_part *part)
 {
     gm_part_ask(program, program->nodes, 0, &wanted, (bool[]){true, true}, part);
     gm_part_answer(part);
@@ -68,7 +71,7 @@ static void region_check(const struct gm_program *program, const uint64_t axes[4
 {
     struct gm_part part;
     void *slots[GM_PART_SLOTS] = {0};
-    part_of(program, w, &part);
+    region_part_plan(program, w, &part);
     for (uint32_t s = 0; s < part.small.input_count; s++)
         slots[s] = gm_mem_new(gm_tensor_count(&part.shapes[s]), sizeof(float));
     for (const struct gm_part_operand *o = part.operands; o < part.operands + part.operand_count;
@@ -121,7 +124,7 @@ Test(permute, gives_any_region_whatever_shapes_the_tensors_are_stored_in)
             count *= axes[i];
         }
         const uint64_t x_cols = divisor_draw(&draw, count), cols = divisor_draw(&draw, count);
-        struct gm_program *program = lone_program(axes, x_cols, cols);
+        struct gm_program *program = single_permute_program(axes, x_cols, cols);
         for (int i = 0; i < 4; i++) {
             struct gm_region w = {.row_first = gm_draw_range(&draw, 0, count / cols - 1),
                                   .col_first = gm_draw_range(&draw, 0, cols - 1)};
@@ -137,9 +140,9 @@ Test(permute, gives_any_region_whatever_shapes_the_tensors_are_stored_in)
 Test(permute, plans_a_region_of_any_size_in_a_few_operands)
 {
     const uint64_t axes[] = {1 << 12, 1 << 12, 1 << 12, 32};
-    struct gm_program *program = lone_program(axes, 32, 32);
+    struct gm_program *program = single_permute_program(axes, 32, 32);
     struct gm_part part;
-    part_of(program, (struct gm_region){5, (UINT64_C(1) << 36) - 9, 3, 16}, &part);
+    region_part_plan(program, (struct gm_region){5, (UINT64_C(1) << 36) - 9, 3, 16}, &part);
     cr_assert_le(part.operand_count, 7);
     gm_program_free(program);
 }
@@ -157,7 +160,7 @@ static struct gm_program *gradient_program_finish(struct gm_builder *b, gm_value
     gm_autodiff(b, loss, input_count, inputs, gradients);
     for (uint32_t i = 0; i < input_count; i++)
         gm_builder_output(b, (char[]){(char)('A' + i), 0}, gradients[i]);
-    return finish(b);
+    return program_finish(b);
 }
 
 /* Returns the most bytes that an audit must read to check one strip of `op`'s hashed outputs. It
@@ -187,9 +190,9 @@ static struct gm_program *image_program(uint64_t images, uint64_t channels, uint
 {
     const uint64_t pixels = side * side, window[] = {1, 1, 1, 1};
     struct gm_builder *b = gm_builder_new();
-    const gm_value x = input(b, "x", DIMS(images, channels, side, side));
-    const gm_value filter = input(b, "filter", DIMS(channels, channels, 3, 3));
-    const gm_value w = input(b, "w", DIMS(channels, channels));
+    const gm_value x = input_add(b, "x", DIMS(images, channels, side, side));
+    const gm_value filter = input_add(b, "filter", DIMS(channels, channels, 3, 3));
+    const gm_value w = input_add(b, "w", DIMS(channels, channels));
     gm_value y = gm_builder_node(b, GM_OP_CONV2D, 2, (gm_value[]){x, filter}, window, 0, NULL);
     y = permute(b, y, channels, pixels, 1, DIMS(images, side, side, channels));
     y = permute(b, matmul(b, y, w, true, false), pixels, channels, 1,
@@ -212,10 +215,10 @@ static struct gm_program *attention_program(uint64_t batch, uint64_t tokens, uin
     static const char *const names[] = {"wq", "wk", "wv", "wo"};
     const uint64_t width = heads * head, scale = gm_attr_from_f32(0.125f);
     struct gm_builder *b = gm_builder_new();
-    const gm_value x = input(b, "x", DIMS(batch, tokens, width));
+    const gm_value x = input_add(b, "x", DIMS(batch, tokens, width));
     gm_value w[4], qkv[3];
     for (int i = 0; i < 4; i++)
-        w[i] = input(b, names[i], DIMS(width, width));
+        w[i] = input_add(b, names[i], DIMS(width, width));
     for (int i = 0; i < 3; i++)
         qkv[i] = permute(b, matmul(b, x, w[i], true, false), tokens, heads, head,
                          DIMS(batch, heads, tokens, head));

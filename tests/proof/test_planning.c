@@ -43,10 +43,10 @@ static struct plan plan_make(const struct gm_program *program, enum gm_challenge
     return plan;
 }
 
-static struct gm_audit_unreached unreached_of(const struct gm_program *program)
+static struct gm_audit_unreached unauditable_share_of(const struct gm_program *program)
 {
     struct gm_audit_unreached unreached;
-    cr_assert_eq(gm_audit_unreached_find(program, &unreached, NULL), GM_OK);
+    cr_assert_eq(gm_audit_unreached_share_estimate(program, &unreached, NULL), GM_OK);
     return unreached;
 }
 
@@ -72,7 +72,7 @@ Test(planning, a_sum_that_takes_long_to_plan_is_not_drawn_and_counts_as_unreache
     cr_assert_eq(plan.status, GM_OK);
     cr_assert_eq(plan.tile_count, 0);
     cr_assert_lt(plan.steps, GM_AUDIT_STEPS_MAX / 16);
-    cr_assert_eq(unreached_of(program).ppm, 1000000);
+    cr_assert_eq(unauditable_share_of(program).ppm, 1000000);
     gm_program_free(program);
 }
 
@@ -115,7 +115,7 @@ static void expect_unchanged(const struct gm_program *program)
     cr_assert(older.status == GM_OK && newer.status == GM_OK);
     cr_assert(newer.tile_count == older.tile_count && newer.size_bytes == older.size_bytes);
     cr_assert_lt(newer.steps, GM_AUDIT_STEPS_MAX / 2);
-    cr_assert_lt(unreached_of(program).ppm, 50000);
+    cr_assert_lt(unauditable_share_of(program).ppm, 50000);
 }
 
 Test(planning, the_bound_takes_nothing_from_resnet_18_or_from_8b)
@@ -168,7 +168,8 @@ static double too_expensive_share(const struct gm_program *program, enum gm_chal
 /* Checks the estimate `ppm` against the measured share of tiles that are too expensive. The
    tolerance is three standard deviations of the measurement, plus a tenth for the estimate's
    error. */
-static void expect_near(uint32_t ppm, const struct gm_program *program, enum gm_challenge_draw draw)
+static void expect_redraw_rate_near(uint32_t ppm, const struct gm_program *program,
+                                    enum gm_challenge_draw draw)
 {
     enum { COUNT = 3000 };
     const double share = ppm / 1e6, redrawn = too_expensive_share(program, draw, COUNT);
@@ -181,10 +182,10 @@ Test(planning, the_stated_share_is_how_often_a_sample_is_drawn_again)
 {
     struct gm_program *unet = vision_unet(8, 256);
     struct gm_training training;
-    expect_near(unreached_of(unet).ppm, unet, GM_CHALLENGE_NEWEST);
+    expect_redraw_rate_near(unauditable_share_of(unet).ppm, unet, GM_CHALLENGE_NEWEST);
     gm_program_free(unet);
     const struct gm_program *llama = llama_8b_program_make(&training, 32768);
-    expect_near(unreached_of(llama).older_ppm, llama, GM_CHALLENGE_BY_TRAIL);
+    expect_redraw_rate_near(unauditable_share_of(llama).older_ppm, llama, GM_CHALLENGE_BY_TRAIL);
     gm_training_fini(&training);
 }
 
@@ -223,7 +224,7 @@ static void figures_print(const char *name, uint64_t size, const struct gm_progr
 {
     enum { SEEDS = 3 };
     double begun_s = cpu_s();
-    const struct gm_audit_unreached unreached = unreached_of(program);
+    const struct gm_audit_unreached unreached = unauditable_share_of(program);
     (void)fprintf(stderr, "%s %llu: unreached %.1f %%, older %.1f %%, %.2f s", name,
                   (unsigned long long)size, unreached.ppm / 1e4, unreached.older_ppm / 1e4,
                   cpu_s() - begun_s);

@@ -7,7 +7,7 @@
 #include "proof/audit/audit.h"
 #include "vision.h"
 
-static uint64_t mixed(uint64_t print, uint64_t word)
+static uint64_t fingerprint_mix(uint64_t print, uint64_t word)
 {
     return (print ^ word) * UINT64_C(0x100000001b3);
 }
@@ -29,14 +29,16 @@ static uint64_t draw_fingerprint_add(const struct gm_program *program,
                                challenge->draw, &tiles, NULL),
                  GM_OK);
     for (const struct gm_audit_tile *tile = tiles.tiles; tile < tiles.tiles + tiles.count; tile++)
-        print =
-            mixed(mixed(mixed(mixed(print, tile->node), tile->output), tile->chunk), tile->strip);
+        print = fingerprint_mix(
+            fingerprint_mix(fingerprint_mix(fingerprint_mix(print, tile->node), tile->output),
+                            tile->chunk),
+            tile->strip);
     gm_audit_tiles_fini(&tiles);
-    return mixed(print, size_bytes);
+    return fingerprint_mix(print, size_bytes);
 }
 
-static void expect_print(const char *name, const struct gm_program *program,
-                         enum gm_challenge_kind last, uint64_t expected)
+static void expect_draws_fingerprint(const char *name, const struct gm_program *program,
+                                     enum gm_challenge_kind last, uint64_t expected)
 {
     struct gm_challenge_token challenge = {.samples = 8};
     uint64_t print = 0;
@@ -63,7 +65,7 @@ Test(released_draws, convolutional_models_keep_their_tiles)
                  {"large unet", vision_unet(8, 256), GM_CHALLENGE_TILES, 0x2283ebbdf43561a1},
                  {"sum", vision_rearranged_sum(1024), GM_CHALLENGE_OPERATION, 0x81143bc8c3c949e0}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        expect_print(cases[i].name, cases[i].program, cases[i].last, cases[i].print);
+        expect_draws_fingerprint(cases[i].name, cases[i].program, cases[i].last, cases[i].print);
         gm_program_free(cases[i].program);
     }
 }
@@ -78,7 +80,7 @@ Test(released_draws, a_decoder_with_large_sums_keeps_its_tiles)
     setup.batch = 1;
     setup.seq = 8192;
     cr_assert_eq(gm_training_init(&training, &setup, 1, NULL), GM_OK);
-    expect_print("llama", training.programs[GM_TRAINING_GRAD_A], GM_CHALLENGE_OPERATION,
-                 0xf18e798e5588778b);
+    expect_draws_fingerprint("llama", training.programs[GM_TRAINING_GRAD_A], GM_CHALLENGE_OPERATION,
+                             0xf18e798e5588778b);
     gm_training_fini(&training);
 }

@@ -140,7 +140,7 @@ static void update_run(const struct job *job, uint32_t longest, struct update *o
 {
     static struct answers answers;
     const struct gm_composed *composed = &job->composed;
-    const struct gm_feed_cost cost = gm_feed_cost(&composed->recipe, &composed->programs);
+    const struct gm_feed_cost cost = gm_feed_cost_compute(&composed->recipe, &composed->programs);
     struct gm_buf rows;
     memset(out, 0, sizeof *out);
     answers_make(job, longest, &answers);
@@ -201,7 +201,7 @@ static void step_make(const struct job *job, uint32_t longest, struct step *out)
         .rollout_count = recipe->shard_count, .prompts = {{1}}, .lengths = out->lengths};
     const uint32_t seq = recipe->tokens_per_sample, rows = gm_feed_task_rows(recipe);
     out->recipe = gm_feed_recipe(recipe, &feed);
-    out->cost = gm_feed_cost(recipe, &job->composed.programs);
+    out->cost = gm_feed_cost_compute(recipe, &job->composed.programs);
     out->prompts = calloc(1, gm_feed_prompts_bytes(recipe, &feed));
     out->answers = calloc(1, gm_feed_answers_bytes(&out->recipe));
     answers_make(job, longest, &answers);
@@ -216,7 +216,8 @@ static void step_make(const struct job *job, uint32_t longest, struct step *out)
         memcpy(row + request.count - 1, answers.tokens[i],
                answers.list[i].answer.count * sizeof *row);
     }
-    gm_lengths_count(&out->recipe, (uint8_t *)out->prompts, (uint8_t *)out->answers, out->lengths);
+    gm_lengths_compute_from_answers(&out->recipe, (uint8_t *)out->prompts, (uint8_t *)out->answers,
+                                    out->lengths);
 }
 
 static void step_free(struct step *step)
@@ -232,7 +233,8 @@ Test(classes, pay_follows_the_answers_up_to_the_price_of_version_2)
     uint64_t before = 0;
     job_open(&old, "version=2", NULL);
     job_open(&new, NULL, NULL);
-    const struct gm_feed_cost cost = gm_feed_cost(&old.composed.recipe, &old.composed.programs);
+    const struct gm_feed_cost cost =
+        gm_feed_cost_compute(&old.composed.recipe, &old.composed.programs);
     const struct gm_feed feed = {.rollout_count = old.composed.recipe.shard_count};
     const uint64_t ceiling = gm_feed_flops(&cost, &feed, true);
     for (uint32_t longest = 1; longest <= LIMIT; longest *= 10) {
@@ -262,14 +264,14 @@ Test(classes, a_check_reaches_beyond_the_answer_and_holds_the_prompt)
     for (uint32_t count = 0; count <= seq; count++) {
         memset(step.answers, 0xff, seq * sizeof *step.answers);
         step.prompts[GM_PROMPT_COUNT] = count;
-        gm_lengths_count(&step.recipe, (uint8_t *)step.prompts, (uint8_t *)step.answers,
-                         step.lengths);
-        cr_assert_geq(gm_lengths_positions(&step.recipe, 0), count);
+        gm_lengths_compute_from_answers(&step.recipe, (uint8_t *)step.prompts,
+                                        (uint8_t *)step.answers, step.lengths);
+        cr_assert_geq(gm_lengths_task_seq_length(&step.recipe, 0), count);
         step.prompts[GM_PROMPT_COUNT] = 1;
         memset(step.answers, 0, count * sizeof *step.answers);
-        gm_lengths_count(&step.recipe, (uint8_t *)step.prompts, (uint8_t *)step.answers,
-                         step.lengths);
-        const uint32_t positions = gm_lengths_positions(&step.recipe, 0);
+        gm_lengths_compute_from_answers(&step.recipe, (uint8_t *)step.prompts,
+                                        (uint8_t *)step.answers, step.lengths);
+        const uint32_t positions = gm_lengths_task_seq_length(&step.recipe, 0);
         cr_assert(positions > count || positions == seq, "%u tokens", count);
         cr_assert(count < 48 || positions <= count * 3 / 2, "%u tokens", count);
     }
@@ -285,7 +287,7 @@ static struct gm_step_fed answers_commit(const struct step *step)
     const uint32_t count = step->recipe.feed.rollout_count;
     for (uint32_t i = 0; i < 2 * count; i++) {
         const size_t rows = step->recipe.evaluate[0].count,
-                     positions = gm_lengths_positions(&step->recipe, i / 2);
+                     positions = gm_lengths_task_seq_length(&step->recipe, i / 2);
         const uint32_t *from = step->answers + gm_feed_output_at(&step->recipe, i / 2, i % 2) / 4;
         uint32_t tensor[8 * GM_TILE_BYTES] = {0};
         for (size_t row = 0; row < rows; row++)
@@ -331,7 +333,7 @@ Test(classes, a_broker_counts_the_lengths_again_and_binds_second_runs_to_them)
         cr_assert(!broker_accepts(&step, other) && !gm_hash_equal(&kept.answers, &honest.answers));
         step.lengths[at] ^= 1;
     }
-    uint32_t *beyond = step.answers + gm_lengths_positions(&step.recipe, 0);
+    uint32_t *beyond = step.answers + gm_lengths_task_seq_length(&step.recipe, 0);
     *beyond = 1;
     cr_assert_not(broker_accepts(&step, "are not the committed ones"), "no root covers this token");
     *beyond = UINT32_MAX;
@@ -353,7 +355,7 @@ Test(classes, no_class_makes_a_step_cost_more_than_a_broker_sets_aside)
     job_open(&job, NULL, NULL);
     struct gm_recipe recipe = job.composed.recipe;
     const struct gm_recipe_programs *programs = &job.composed.programs;
-    const struct gm_feed_cost cost = gm_feed_cost(&recipe, programs);
+    const struct gm_feed_cost cost = gm_feed_cost_compute(&recipe, programs);
     const struct gm_feed plain = {.shard_count = recipe.shard_count};
     cr_assert_eq(gm_recipe_programs_check(&recipe, programs, NULL), GM_OK);
     for (uint32_t number = 1; number <= recipe.class_count + 1; number++) {

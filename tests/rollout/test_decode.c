@@ -109,7 +109,7 @@ static uint32_t reference_token_sample(const float *logits, uint32_t vocab, floa
     uint32_t best = 0;
     float best_score = 0;
     for (uint32_t j = 0; j < vocab; j++) {
-        const float noise = gm_gumbel(gm_philox(seed, stream, j / 4).word[j % 4]);
+        const float noise = gm_gumbel_noise(gm_philox(seed, stream, j / 4).word[j % 4]);
         const float score = temperature == 0 ? logits[j] : logits[j] / temperature + noise;
         if (j == 0 || score > best_score)
             best = j, best_score = score;
@@ -200,7 +200,8 @@ static const uint32_t *prompt_tokens(void)
     return tokens;
 }
 
-static void decode_must(struct trial *t, const struct gm_decode_request *requests, size_t count)
+static void decode_expect_ok(struct trial *t, const struct gm_decode_request *requests,
+                             size_t count)
 {
     struct gm_error err = {0};
     memset(t->answers, 0, sizeof t->answers);
@@ -209,7 +210,7 @@ static void decode_must(struct trial *t, const struct gm_decode_request *request
 
 static void answers_check(struct trial *t, const struct gm_decode_request *requests, size_t count)
 {
-    decode_must(t, requests, count);
+    decode_expect_ok(t, requests, count);
     for (size_t i = 0; i < count; i++) {
         for (uint32_t k = 0; k < requests[i].answer_count; k++)
             answer_check(t, &requests[i], requests[i].first_number + k);
@@ -231,7 +232,7 @@ static void same_answers_with_slots_check(struct trial *t, const struct gm_decod
     static struct kept_answer before[ANSWERS_MAX];
     memcpy(before, t->answers, sizeof before);
     t->decoding.slots_max = slots;
-    decode_must(t, requests, count);
+    decode_expect_ok(t, requests, count);
     for (int i = 0; i < ANSWERS_MAX; i++)
         cr_assert(are_equal(&before[i], &t->answers[i]), "%u slots: %s", slots,
                   t->model->config_text);
@@ -400,8 +401,8 @@ Test(decode, a_turn_goes_on_from_the_cache_and_the_state_of_the_last)
 
 static uint64_t buffer_bytes_max;
 
-static enum gm_status buffer_limited(struct gm_device *device, uint64_t size_bytes,
-                                     struct gm_buffer **out, struct gm_error *err)
+static enum gm_status limited_buffer_new(struct gm_device *device, uint64_t size_bytes,
+                                         struct gm_buffer **out, struct gm_error *err)
 {
     return size_bytes > buffer_bytes_max ? gm_error_set(err, GM_LIMIT, "too large")
                                          : real_ops->buffer_new(device, size_bytes, out, err);
@@ -423,7 +424,7 @@ Test(decode, in_little_memory_a_prompt_is_read_in_smaller_batches)
     gm_decode_device_clear(&kept);
     cr_assert(gm_workspace_release(&workspace));
     struct gm_device_ops ops = *(real_ops = t.decoding.device->ops);
-    ops.buffer_new = buffer_limited;
+    ops.buffer_new = limited_buffer_new;
     t.decoding.device->ops = &ops;
     kept.shape.cache_rows = kept.shape.keys = 8192;
     same_answers_with_slots_check(&t, &request, 1, 0);
@@ -491,7 +492,7 @@ Test(sample, known_answers)
     uint32_t counts[4] = {0};
     for (int j = 0; j < 4; j++) {
         cr_assert_eq(gm_philox(1, gm_sample_stream(0, 0), 0).word[j], words[j]);
-        cr_assert_lt(fabsf(gm_gumbel(words[j]) - noise[j]), 1e-6F);
+        cr_assert_lt(fabsf(gm_gumbel_noise(words[j]) - noise[j]), 1e-6F);
     }
     for (uint32_t t = 0; t < 1000000; t++)
         counts[gm_sample_choose(logits, 0, 4, 1, 1, gm_sample_stream(0, t)).token]++;
@@ -501,10 +502,11 @@ Test(sample, known_answers)
 Test(sample, the_bound_that_saves_logarithms_holds)
 {
     for (uint64_t word = 0; word <= UINT32_MAX; word += word / 4096 + 1) {
-        const float noise = gm_gumbel((uint32_t)word);
-        cr_assert(noise < gm_gumbel_bound((uint32_t)word), "%08llx", (unsigned long long)word);
+        const float noise = gm_gumbel_noise((uint32_t)word);
+        cr_assert(noise < gm_gumbel_noise_bound((uint32_t)word), "%08llx",
+                  (unsigned long long)word);
     }
-    cr_assert(gm_gumbel(UINT32_MAX) == -INFINITY && gm_gumbel(0) > 22);
+    cr_assert(gm_gumbel_noise(UINT32_MAX) == -INFINITY && gm_gumbel_noise(0) > 22);
 }
 
 Test(cache_rows, a_run_is_free_once_all_have_released_it)

@@ -148,8 +148,8 @@ static gradmill_status counting_reward(void *user, const gradmill_record *batch,
     return GRADMILL_OK;
 }
 
-static gradmill_status counting_train(gradmill_context *context, const char *folder,
-                                      const char *steps, const char *more)
+static gradmill_status train_with_counting_reward(gradmill_context *context, const char *folder,
+                                                  const char *steps, const char *more)
 {
     char out[256];
     (void)snprintf(out, sizeof out, "out=%s", folder);
@@ -164,8 +164,8 @@ Test(grpo, a_new_model_learns_to_count)
     char *folder;
     cr_assert_eq(gm_scratch_make(&folder, NULL), GM_OK);
     gradmill_context *context = gradmill_context_new(NULL, &run);
-    cr_assert_eq(counting_train(context, folder, "set=train.steps=400", NULL), GRADMILL_OK, "%s",
-                 gradmill_context_error(context));
+    cr_assert_eq(train_with_counting_reward(context, folder, "set=train.steps=400", NULL),
+                 GRADMILL_OK, "%s", gradmill_context_error(context));
     double last = 0;
     for (int i = STEPS - 20; i < STEPS; i++)
         last += run.rewards[i] / 20;
@@ -180,15 +180,18 @@ Test(grpo, a_reward_that_is_no_number_names_its_prompt_and_loses_nothing)
     char *folder, expected[64], params[80];
     cr_assert_eq(gm_scratch_make(&folder, NULL), GM_OK);
     gradmill_context *context = gradmill_context_new(NULL, &run);
-    cr_assert_eq(counting_train(context, folder, "set=train.steps=3", NULL), GRADMILL_INVALID);
+    cr_assert_eq(train_with_counting_reward(context, folder, "set=train.steps=3", NULL),
+                 GRADMILL_INVALID);
     (void)snprintf(expected, sizeof expected, "step 2: the reward of an answer to prompt %.0f is",
                    run.prompt);
     cr_assert_not_null(strstr(gradmill_context_error(context), expected));
-    cr_assert_eq(counting_train(context, folder, "set=train.steps=3", "resume"), GRADMILL_OK);
+    cr_assert_eq(train_with_counting_reward(context, folder, "set=train.steps=3", "resume"),
+                 GRADMILL_OK);
     cr_assert_eq(run.step, 4, "only the step that failed is repeated");
     (void)snprintf(params, sizeof params, "%s",
                    gradmill_record_text(gradmill_context_result(context), "params"));
-    cr_assert_eq(counting_train(context, folder, "set=train.steps=3", "overwrite"), GRADMILL_OK);
+    cr_assert_eq(train_with_counting_reward(context, folder, "set=train.steps=3", "overwrite"),
+                 GRADMILL_OK);
     cr_assert_str_eq(gradmill_record_text(gradmill_context_result(context), "params"), params);
     gradmill_context_free(context);
     gm_scratch_remove(folder);

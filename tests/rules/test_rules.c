@@ -32,25 +32,26 @@ Test(fit, the_base_stays_on_the_device_beside_an_update)
 {
     struct gm_fit_offer card = {19 * GIB, {true, 0}, 1440 * MIB, 80e12};
     cr_assert_eq(gm_fit_device_bytes(&sizes), card.memory_bytes);
-    cr_assert(gm_fit_segment(&sizes, &card));
+    cr_assert(gm_fit_offer_can_run_segment(&sizes, &card));
     card.memory_bytes--;
-    cr_assert(!gm_fit_segment(&sizes, &card) && gm_fit_task(&sizes, GM_TASK_GRADIENT, &card));
+    cr_assert(!gm_fit_offer_can_run_segment(&sizes, &card) &&
+              gm_fit_offer_can_run_task(&sizes, GM_TASK_GRADIENT, &card));
     card.memory_bytes = 4 * GIB;
     card.room.host_bytes = 15 * GIB;
-    cr_assert(gm_fit_segment(&sizes, &card), "unless it is in host memory");
+    cr_assert(gm_fit_offer_can_run_segment(&sizes, &card), "unless it is in host memory");
     struct gm_job_sizes fed = sizes;
     fed.memory[GM_TASK_EVALUATE] = (struct gm_task_memory){40 * GIB, 30 * GIB, GIB, GIB, 1};
-    cr_assert(gm_fit_segment(&fed, &card));
+    cr_assert(gm_fit_offer_can_run_segment(&fed, &card));
     fed.cost.fed.decode_flops = 1;
-    cr_assert(!gm_fit_segment(&fed, &card), "from where nothing is decoded");
+    cr_assert(!gm_fit_offer_can_run_segment(&fed, &card), "from where nothing is decoded");
 }
 
 Test(sizes, results_wait_for_the_rest_of_their_reduction)
 {
     struct gm_recipe wide = recipe;
-    cr_assert_eq(gm_results_waiting(&wide).beside[0], 3);
+    cr_assert_eq(gm_job_waiting_results_max(&wide).beside[0], 3);
     wide.shard_count = 19; /* reduced in groups of 8, 8 and 3 */
-    const struct gm_results_waiting waiting = gm_results_waiting(&wide);
+    const struct gm_results_waiting waiting = gm_job_waiting_results_max(&wide);
     cr_assert(waiting.beside[0] == 1 + 7 && waiting.beside[8] == 1 && waiting.beside[3] == 2);
 }
 
@@ -62,10 +63,12 @@ Test(fit, a_trusted_worker_backs_up_a_shard_that_is_late_by_two_measures)
 
 Test(fit, a_segment_needs_room_for_its_states_and_some_speed)
 {
-    cr_assert(
-        !gm_fit_segment(&sizes, &(struct gm_fit_offer){24 * GIB, {true, 0}, 1439 * MIB, 80e12}));
-    cr_assert(!gm_fit_segment(&sizes, &(struct gm_fit_offer){24 * GIB, {true, 0}, 8 * GIB, 100e9}));
-    cr_assert(gm_fit_segment(&sizes, &(struct gm_fit_offer){24 * GIB, {true, 0}, 8 * GIB, 0}));
+    cr_assert(!gm_fit_offer_can_run_segment(
+        &sizes, &(struct gm_fit_offer){24 * GIB, {true, 0}, 1439 * MIB, 80e12}));
+    cr_assert(!gm_fit_offer_can_run_segment(
+        &sizes, &(struct gm_fit_offer){24 * GIB, {true, 0}, 8 * GIB, 100e9}));
+    cr_assert(gm_fit_offer_can_run_segment(
+        &sizes, &(struct gm_fit_offer){24 * GIB, {true, 0}, 8 * GIB, 0}));
 }
 
 /* Returns whether a job runs in shards or segments, given four untrusted GPUs and a trusted one
@@ -125,8 +128,8 @@ Test(length, a_segment_outlasts_its_upload_and_the_last_step_stands_alone)
     cr_assert_eq(gm_length_segment_steps(&facts), 700, "no short remainder");
     facts.steps_max = gm_audit_segment_steps_max(1);
     cr_assert_eq(gm_length_segment_steps(&facts), GM_AUDIT_PROBATION - 1);
-    cr_assert_eq(gm_length_end_max(&recipe, 0, 3000, false), 2999);
-    cr_assert_eq(gm_length_end_max(&recipe, 2999, 3000, false), 3000);
+    cr_assert_eq(gm_length_segment_end_step_max(&recipe, 0, 3000, false), 2999);
+    cr_assert_eq(gm_length_segment_end_step_max(&recipe, 2999, 3000, false), 3000);
 }
 
 Test(audit, the_expected_count_is_that_of_the_draws)

@@ -7,7 +7,7 @@ enum { ROWS = 4, LENGTH = 32, WIDTH = 8 };
 
 /* Returns the bytes that are counted for a program that gathers a computed table's rows into the
    task's rows, and sums them up again. */
-static double gathered_bytes(uint32_t distinct)
+static double gather_program_bytes(uint32_t distinct)
 {
     const struct gm_packed_shape shape = {
         .rows = ROWS, .length = LENGTH, .head = 16, .longest = LENGTH, .distinct = distinct};
@@ -30,8 +30,8 @@ static double gathered_bytes(uint32_t distinct)
 
 Test(speed, only_tasks_that_share_prefixes_are_charged_time_for_gathers)
 {
-    cr_assert_eq(gathered_bytes(0), 0);
-    cr_assert_eq(gathered_bytes(48), (3 * ROWS * LENGTH + 6 * 48) * WIDTH * sizeof(float));
+    cr_assert_eq(gather_program_bytes(0), 0);
+    cr_assert_eq(gather_program_bytes(48), (3 * ROWS * LENGTH + 6 * 48) * WIDTH * sizeof(float));
 }
 
 Test(speed, a_fast_card_gathers_at_the_rate_of_its_memory)

@@ -119,7 +119,7 @@ static void tensor_store(struct kit_job *job, const struct gm_tensor_desc *desc,
     gm_mem_free(blob);
 }
 
-static void state_note(struct kit_job *job, struct gm_local *local)
+static void reference_state_record(struct kit_job *job, struct gm_local *local)
 {
     const uint32_t step = local->step;
     job->states[step] = block_new(job->recipe->state_count, sizeof(struct gm_hash));
@@ -159,11 +159,11 @@ void kit_job_open(struct kit_job *job, struct kit_shape shape)
         job_compose(job, shape, "\"model\": {\"base\": \"base\"}, \"adapter\": {\"rank\": 16}");
         local = local_start(job, device);
     }
-    state_note(job, local);
+    reference_state_record(job, local);
     for (uint32_t step = 0; step < KIT_STEPS; step++) {
         MUST(gm_local_step(local, &kit_err));
         memcpy(&job->losses[step], &local->loss_last, sizeof(float));
-        state_note(job, local);
+        reference_state_record(job, local);
     }
     gm_local_free(local);
     device->ops->close(device);
@@ -319,7 +319,7 @@ void kit_segment_begin(struct kit_worker *worker, struct gm_segment segment,
 
 enum gm_status kit_step(struct kit_worker *worker)
 {
-    const struct gm_segment_head *head = gm_engine_head(worker->engine);
+    const struct gm_segment_head *head = gm_engine_segment_head(worker->engine);
     const uint32_t step = worker->segment.first + head->count;
     worker->before[step] = head->state;
     gm_held_step_free(worker->held[step]);
@@ -407,7 +407,7 @@ void kit_query_init(struct kit_query *q, struct kit_worker *worker, uint32_t ste
                                       .programs = &worker->job->programs,
                                       .worker = worker->key.public_key,
                                       .before = worker->before[step],
-                                      .commit = *gm_held_step_commit(worker->held[step]),
+                                      .commit = *gm_held_step_commitment(worker->held[step]),
                                       .query = {.step = step, .kind = kind}}};
     gm_buf_init(&q->evidence, GM_SEGMENT_EVIDENCE_MAX);
     gm_buf_init(&q->proof, GM_FRAUD_BYTES_MAX);
@@ -441,7 +441,7 @@ void kit_audit_init(struct kit_query *q, struct kit_worker *worker, uint32_t ste
     struct gm_challenge_token challenge = {.kind = GM_CHALLENGE_TILES};
     kit_query_init(q, worker, step, GM_QUERY_AUDIT);
     gm_store_u32(challenge.nonce, seed);
-    const struct gm_segment_draw draw = gm_segment_draw(
+    const struct gm_segment_draw draw = gm_segment_audited_tasks_draw(
         &worker->segment, recipe, gm_segment_cost(recipe, q->asked.programs), &recipe->feed,
         &(struct gm_segment_head){.count = step + 1 - worker->segment.first,
                                   .chain = q->asked.commit.trace},

@@ -56,7 +56,8 @@ static void result_check(uint32_t round, uint32_t replica)
     cr_assert_eq(gm_engine_root_count(worker.engine), GM_REPLICA_OUTPUTS);
     for (uint32_t i = 0; i < GM_REPLICA_OUTPUTS; i++) {
         cr_assert(gm_hash_equal(&gm_state_copy_roots(result)[i], &expected.outputs[i].root));
-        cr_assert(gm_hash_equal(&gm_engine_state(worker.engine)[i], &expected.outputs[i].root));
+        cr_assert(
+            gm_hash_equal(&gm_engine_state_roots(worker.engine)[i], &expected.outputs[i].root));
     }
     gm_state_copy_free(result);
     gm_task_result_drop(trainer.executor, &expected);
@@ -72,7 +73,7 @@ Test(diloco, a_replica_and_an_evaluation_give_what_train_gives)
             result_check(round, round);
             kit_segment_run(&worker, evaluation_step(round), 1);
             const struct gm_step_commit *commit =
-                gm_held_step_commit(worker.held[evaluation_step(round)]);
+                gm_held_step_commitment(worker.held[evaluation_step(round)]);
             cr_assert_eq(commit->validation[0], job.validations[round]);
             cr_assert(commit->loss == 0 && commit->validation[1] == GM_STEP_NO_LOSS);
             cr_assert(gm_hash_equal(&commit->state, &worker.before[evaluation_step(round)]));
@@ -126,7 +127,7 @@ static struct gm_evidence_result task_audit(uint32_t step, uint32_t task)
     return q.result;
 }
 
-static void honest_check(uint32_t first, uint32_t count)
+static void honest_steps_audit(uint32_t first, uint32_t count)
 {
     kit_segment_run(&worker, first, count);
     for (uint32_t step = first; step < first + count; step++) {
@@ -143,9 +144,9 @@ static void honest_check(uint32_t first, uint32_t count)
 Test(diloco, every_task_of_every_step_has_evidence)
 {
     fixture_open(true, 4, GM_LIE_NONE);
-    honest_check(replica_first_step(0, 1), INNER);
-    honest_check(evaluation_step(0), 1);
-    honest_check(evaluation_step(KIT_STEPS), 1);
+    honest_steps_audit(replica_first_step(0, 1), INNER);
+    honest_steps_audit(evaluation_step(0), 1);
+    honest_steps_audit(evaluation_step(KIT_STEPS), 1);
     fixture_close();
 }
 
@@ -157,8 +158,8 @@ Test(diloco, an_evaluation_of_several_tasks_gives_the_loss_of_train_and_has_evid
     kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
     const uint32_t step = evaluation_step(1);
     cr_assert_eq(gm_segment_task_count(job.recipe, step), 4);
-    honest_check(step, 1);
-    cr_assert_eq(gm_held_step_commit(worker.held[step])->validation[0], job.validations[1]);
+    honest_steps_audit(step, 1);
+    cr_assert_eq(gm_held_step_commitment(worker.held[step])->validation[0], job.validations[1]);
     fixture_close();
 }
 
@@ -166,7 +167,7 @@ Test(diloco, a_replica_of_one_step_has_evidence)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 2, .inner_steps = 1});
     kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
-    honest_check(replica_first_step(1, 1), 1);
+    honest_steps_audit(replica_first_step(1, 1), 1);
     result_check(1, 1);
     fixture_close();
 }
@@ -247,7 +248,7 @@ static uint64_t download_bytes(uint32_t first, enum gm_segment_purpose purpose)
     worker.fetched_bytes = 0;
     kit_segment_begin(&worker, (struct gm_segment){.purpose = purpose, .first = first, .count = 1},
                       NULL);
-    cr_assert_arr_eq(gm_engine_state(worker.engine), worker.segment.state,
+    cr_assert_arr_eq(gm_engine_state_roots(worker.engine), worker.segment.state,
                      job.recipe->param_count * sizeof(struct gm_hash));
     return worker.fetched_bytes;
 }

@@ -134,7 +134,7 @@ Test(dispute, one_bit_in_any_output_of_a_reduction_is_proven)
 }
 
 /* Runs these steps as a dispute's segment, without recording intermediate values. */
-static void disputed_run(struct kit_worker *worker, uint32_t first, uint32_t count)
+static void dispute_segment_run(struct kit_worker *worker, uint32_t first, uint32_t count)
 {
     kit_segment_begin(
         worker,
@@ -150,7 +150,7 @@ Test(dispute, sides_that_have_traced_nothing_before_the_step_can_prove_it)
     kit_job_open(&job, (struct kit_shape){.shards = 2});
     both_workers_open(GM_LIE_GRADIENT);
     for (int i = 0; i < 2; i++)
-        disputed_run(&workers[i], 0, 2);
+        dispute_segment_run(&workers[i], 0, 2);
     (void)expect_proof(1);
     both_workers_close();
     kit_job_close(&job);
@@ -162,7 +162,7 @@ Test(dispute, a_step_that_gives_nan_is_traced_and_stands)
     kit_state_tensor_fill(&job, 1, 0, 0x7fc00000);
     both_workers_open(GM_LIE_ZERO);
     for (int i = 0; i < 2; i++)
-        disputed_run(&workers[i], 1, 1);
+        dispute_segment_run(&workers[i], 1, 1);
     (void)expect_proof(1);
     both_workers_close();
     kit_job_close(&job);
@@ -268,7 +268,7 @@ static void expect_liar_invalid(void)
     cr_assert(difference.valid[HONEST] && !difference.valid[LIAR] && !difference.found);
 }
 
-static void changes_check(void)
+static void corrupted_evidence_check(void)
 {
     struct gm_buf *bytes = &queries[LIAR].evidence;
     for (size_t at = 0; at < bytes->size_bytes; at += 53) {
@@ -287,9 +287,9 @@ Test(dispute, changed_evidence_is_not_valid)
     both_workers_run(0, 2);
     const struct gm_query_place place =
         dispute_round_run(1, GM_QUERY_TRACE, (struct gm_query_place){0});
-    changes_check();
+    corrupted_evidence_check();
     (void)dispute_round_run(1, GM_QUERY_CHUNKS, place);
-    changes_check();
+    corrupted_evidence_check();
     both_workers_close();
     kit_job_close(&job);
 }
@@ -312,7 +312,7 @@ Test(dispute, a_commit_must_follow_from_its_records)
     gm_cbor_reader_init(&reader, gm_buf_view(&queries[LIAR].evidence), &kit_err);
     MUST(gm_manifest_read(&reader, &queries[LIAR].asked, &manifest));
     queries[LIAR].evidence.data[gm_manifest_state_after(&manifest)->bytes - reader.input.data] ^= 1;
-    *commit = gm_manifest_commit(&manifest);
+    *commit = gm_manifest_commitment_make(&manifest);
     expect_liar_invalid();
     both_workers_close();
     kit_job_close(&job);

@@ -10,10 +10,10 @@
 
 enum { NAN_BITS = 0x7fc00000 };
 
-static void expect_as_train(const struct kit_worker *worker, uint32_t step)
+static void expect_step_matches_local(const struct kit_worker *worker, uint32_t step)
 {
     const struct kit_job *job = worker->job;
-    const struct gm_step_commit *commit = gm_held_step_commit(worker->held[step]);
+    const struct gm_step_commit *commit = gm_held_step_commitment(worker->held[step]);
     const struct gm_hash state = gm_state_root(job->states[step + 1], job->recipe->state_count);
     cr_assert(gm_hash_equal(&commit->state, &state), "step %u", step);
     cr_assert_eq(commit->loss, job->losses[step]);
@@ -23,7 +23,7 @@ static void expect_as_train(const struct kit_worker *worker, uint32_t step)
 
 static void expect_attested(const struct kit_worker *worker, uint32_t step)
 {
-    const struct gm_step_commit *commit = gm_held_step_commit(worker->held[step]);
+    const struct gm_step_commit *commit = gm_held_step_commitment(worker->held[step]);
     cr_assert_eq(commit->task_count, gm_segment_task_count(worker->job->recipe, step));
     for (uint32_t i = 0; i < commit->task_count; i++) {
         const struct gm_bytes token = gm_held_step_attestation(worker->held[step], i);
@@ -49,11 +49,11 @@ static void segment_splits_check(struct kit_shape shape)
     kit_segment_run(&cut, 0, 1);
     kit_segment_run(&cut, 1, 3);
     for (uint32_t step = 0; step < KIT_STEPS; step++) {
-        expect_as_train(&whole, step);
-        expect_as_train(&cut, step);
+        expect_step_matches_local(&whole, step);
+        expect_step_matches_local(&cut, step);
         expect_attested(&cut, step);
-        cr_assert(gm_hash_equal(&gm_held_step_commit(whole.held[step])->trace,
-                                &gm_held_step_commit(cut.held[step])->trace));
+        cr_assert(gm_hash_equal(&gm_held_step_commitment(whole.held[step])->trace,
+                                &gm_held_step_commitment(cut.held[step])->trace));
     }
     kit_worker_close(&cut);
     kit_worker_close(&whole);
@@ -103,7 +103,7 @@ Test(engine, audits_take_no_more_memory_and_nothing_is_fetched_twice)
             cr_assert_eq(kit_audit(&worker, step - 2, step).outcome, GM_AUDIT_RIGHT);
             cr_assert_eq(kit_audit(&worker, step - 1, step).outcome, GM_AUDIT_RIGHT);
             MUST(kit_step(&worker));
-            expect_as_train(&worker, step);
+            expect_step_matches_local(&worker, step);
         }
         cr_assert_eq(worker.fetched, fetched, "%d shards", shards);
         cr_assert_eq(worker.executor->tensors.bytes_max, bytes, "%d shards", shards);
@@ -153,7 +153,7 @@ Test(engine, the_last_state_is_uploaded_while_the_next_segment_starts_from_it)
                       copy);
     gm_state_copy_free(copy);
     MUST(kit_step(&second));
-    expect_as_train(&second, 3);
+    expect_step_matches_local(&second, 3);
     cr_assert_eq(second.fetched, 0);
     kit_worker_close(&second);
     cr_assert(pthread_join(thread, &wrong) == 0 && wrong == NULL);
@@ -198,7 +198,7 @@ Test(engine, an_audit_catches_up_from_an_earlier_copy_of_the_state)
         cr_assert_eq(kit_audit(&worker, step, step).outcome, GM_AUDIT_RIGHT);
     }
     MUST(kit_step(&worker));
-    expect_as_train(&worker, KIT_STEPS - 1);
+    expect_step_matches_local(&worker, KIT_STEPS - 1);
     cr_assert_eq(kit_audit(&worker, KIT_STEPS - 1, 0).outcome, GM_AUDIT_RIGHT);
     cr_assert_eq(worker.executor->tensors.bytes_max, bytes);
     kit_worker_close(&worker);
@@ -266,9 +266,9 @@ Test(engine, a_failure_in_any_task_leaves_the_state)
         failure_schedule(&worker, task, true);
         /* NaN in the last task, the evaluation, does not fail the step. */
         cr_assert_eq(kit_step(&worker), task < count ? GM_DIVERGED : GM_OK);
-        cr_assert_eq(gm_engine_head(worker.engine)->count, task < count ? 1 : 2);
+        cr_assert_eq(gm_engine_segment_head(worker.engine)->count, task < count ? 1 : 2);
     }
-    expect_as_train(&worker, 1);
+    expect_step_matches_local(&worker, 1);
     enum gm_status status = GM_CANCELLED;
     for (uint32_t run = 1; status == GM_CANCELLED; run++) {
         failure_schedule(&worker, run, false);
@@ -280,7 +280,7 @@ Test(engine, a_failure_in_any_task_leaves_the_state)
     cr_assert_eq(status, GM_OK);
     failure_schedule(&worker, 0, false);
     MUST(kit_step(&worker));
-    expect_as_train(&worker, 2);
+    expect_step_matches_local(&worker, 2);
     kit_worker_close(&worker);
     kit_job_close(&job);
 }
@@ -314,12 +314,12 @@ Test(engine, an_untraced_segment_gives_the_same_states_and_traces_only_a_dispute
             struct gm_attestation said;
             const bool disputed = why == GM_SEGMENT_DISPUTE && step == 2;
             MUST(kit_step(&twin));
-            expect_as_train(&twin, step);
+            expect_step_matches_local(&twin, step);
             MUST(
                 gm_attestation_open(&said, gm_held_step_attestation(twin.held[step], 1), &kit_err));
             cr_assert_eq(said.work.has_trace, disputed);
-            cr_assert_eq(gm_hash_equal(&gm_held_step_commit(traced.held[step])->trace,
-                                       &gm_held_step_commit(twin.held[step])->trace),
+            cr_assert_eq(gm_hash_equal(&gm_held_step_commitment(traced.held[step])->trace,
+                                       &gm_held_step_commitment(twin.held[step])->trace),
                          disputed);
         }
     }

@@ -22,7 +22,7 @@ static void fixture_close(void)
     kit_job_close(&job);
 }
 
-static void honest_check(struct kit_shape shape)
+static void honest_worker_audit(struct kit_shape shape)
 {
     fixture_open(shape, GM_LIE_NONE, KIT_STEPS);
     for (uint32_t seed = 0; seed < gm_trials(60, 12, KIT_STEPS); seed++) {
@@ -36,24 +36,24 @@ static void honest_check(struct kit_shape shape)
 
 Test(evidence, honest_training_is_right)
 {
-    honest_check((struct kit_shape){.shards = 1, .eval_every = 1});
-    honest_check((struct kit_shape){.shards = 10});
+    honest_worker_audit((struct kit_shape){.shards = 1, .eval_every = 1});
+    honest_worker_audit((struct kit_shape){.shards = 10});
 }
 
 /* In steps with this many tokens, most audits challenge one gradient task and rerun nothing
    else. */
 Test(evidence, honest_large_steps_are_right)
 {
-    honest_check((struct kit_shape){.shards = 64, .seq = 64});
+    honest_worker_audit((struct kit_shape){.shards = 64, .seq = 64});
 }
 
 Test(evidence, an_honest_adapter_is_right)
 {
-    honest_check((struct kit_shape){.shards = 10, .eval_every = 2, .adapter = true});
+    honest_worker_audit((struct kit_shape){.shards = 10, .eval_every = 2, .adapter = true});
 }
 
 /* Sets up an audit that challenges one task with a tile of each of its values. */
-static void full_set_init(struct kit_query *q, uint32_t step, uint32_t task)
+static void all_values_audit_init(struct kit_query *q, uint32_t step, uint32_t task)
 {
     kit_query_init(q, &worker, step, GM_QUERY_AUDIT);
     kit_challenge(q, task,
@@ -73,7 +73,7 @@ Test(evidence, every_value_of_every_task_can_be_opened)
     struct kit_query q;
     fixture_open((struct kit_shape){.shards = 10, .eval_every = 1}, GM_LIE_NONE, 1);
     for (uint32_t task = 0; task < gm_segment_task_count(job.recipe, 0); task++) {
-        full_set_init(&q, 0, task);
+        all_values_audit_init(&q, 0, task);
         cr_assert_eq(outcome_of(&q), GM_AUDIT_RIGHT, "%s", q.result.text);
     }
     fixture_close();
@@ -86,7 +86,7 @@ Test(evidence, every_task_of_an_evaluation_can_be_opened)
                  1);
     cr_assert_eq(gm_segment_task_count(job.recipe, 0), 4 + 2 + 1 + 4);
     for (uint32_t task = 0; task < gm_segment_task_count(job.recipe, 0); task++) {
-        full_set_init(&q, 0, task);
+        all_values_audit_init(&q, 0, task);
         cr_assert_eq(outcome_of(&q), GM_AUDIT_RIGHT, "%s", q.result.text);
     }
     fixture_close();
@@ -176,7 +176,7 @@ Test(evidence, nothing_may_be_left_out)
 {
     struct kit_query q;
     fixture_open((struct kit_shape){.shards = 1}, GM_LIE_NONE, 1);
-    full_set_init(&q, 0, 1);
+    all_values_audit_init(&q, 0, 1);
     MUST(kit_evidence_make(&q));
     struct pieces pieces = evidence_parse(&q), less = pieces;
     less.part.inputs.count--;
@@ -196,7 +196,7 @@ Test(evidence, a_validation_loss_must_come_from_the_results_of_all_tasks)
     uint8_t results[sizeof(struct gm_evaluation_part) * 2 * 4];
     fixture_open((struct kit_shape){.shards = 2, .eval_every = 1, .version_3 = true}, GM_LIE_NONE,
                  1);
-    full_set_init(&q, 0, 4);
+    all_values_audit_init(&q, 0, 4);
     MUST(kit_evidence_make(&q));
     struct pieces honest = evidence_parse(&q);
     cr_assert_eq(gm_manifest_evaluations_bytes(job.recipe), sizeof results);
@@ -205,7 +205,7 @@ Test(evidence, a_validation_loss_must_come_from_the_results_of_all_tasks)
         memcpy(results, honest.manifest.evaluations, sizeof results);
         results[at + 2] ^= 1;
         pieces.manifest.evaluations = results;
-        const struct gm_step_commit commit = gm_manifest_commit(&pieces.manifest);
+        const struct gm_step_commit commit = gm_manifest_commitment_make(&pieces.manifest);
         memcpy(q.asked.commit.validation, commit.validation, sizeof commit.validation);
         expect_pieces_fail(&q, &pieces, "a committed loss");
     }
@@ -224,14 +224,14 @@ Test(evidence, tasks_must_be_wired_as_committed)
     struct gm_hash *roots = gm_mem_new(count, sizeof *roots);
     cr_assert_not_null(roots);
     for (uint32_t task = 0; task < 2; task++) {
-        full_set_init(&q, 0, task);
+        all_values_audit_init(&q, 0, task);
         MUST(kit_evidence_make(&q));
         struct pieces pieces = evidence_parse(&q);
         memcpy(roots, pieces.manifest.roots, count * sizeof *roots);
         roots[gm_manifest_task_root_index(job.recipe, 0, 0) + 3].bytes[0] ^=
             1; /* Corrupt an output hash of the first gradient task. */
         pieces.manifest.roots = roots;
-        q.asked.commit.trace = gm_manifest_commit(&pieces.manifest).trace;
+        q.asked.commit.trace = gm_manifest_commitment_make(&pieces.manifest).trace;
         expect_pieces_fail(&q, &pieces, task == 0 ? "contradicts" : "another task");
         gm_fraud_blobs_fini(&pieces.part.inputs);
         kit_query_fini(&q);
@@ -252,7 +252,7 @@ Test(evidence, the_brokers_trouble_is_not_the_workers)
     const struct gm_audit_known known = {NULL, broken_read};
     struct kit_query q;
     fixture_open((struct kit_shape){.shards = 1}, GM_LIE_NONE, 1);
-    full_set_init(&q, 0, 0);
+    all_values_audit_init(&q, 0, 0);
     MUST(kit_evidence_make(&q));
     cr_assert_eq(
         gm_evidence_check(&q.asked, gm_buf_view(&q.evidence), &known, &q.result, &q.proof, NULL),
@@ -292,7 +292,7 @@ Test(evidence, a_sliding_window_is_right_and_a_lie_under_it_is_proven)
     struct kit_query q;
     for (int lies = 0; lies < 2; lies++) {
         fixture_open(shape, lies ? GM_LIE_DEEP : GM_LIE_NONE, 2);
-        full_set_init(&q, 1, 0);
+        all_values_audit_init(&q, 1, 0);
         cr_assert_eq(outcome_of(&q), lies ? GM_AUDIT_WRONG : GM_AUDIT_RIGHT, "%s", q.result.text);
         fixture_close();
     }
@@ -307,10 +307,10 @@ Test(evidence, lies_about_every_task_give_fraud_proofs)
     for (size_t i = 0; i < sizeof lies / sizeof *lies; i++) {
         kit_worker_open(&worker, &job, 1, lies[i]);
         kit_segment_run(&worker, 2, 1);
-        full_set_init(&q, 2, 3);
+        all_values_audit_init(&q, 2, 3);
         cr_assert_eq(outcome_of(&q), GM_AUDIT_WRONG, "%s: %s", gm_lie_name(lies[i]), q.result.text);
         for (uint32_t task = 10; lies[i] == GM_LIE_SCALED && task < 13; task++) {
-            full_set_init(&q, 2, task);
+            all_values_audit_init(&q, 2, task);
             cr_assert_eq(outcome_of(&q), GM_AUDIT_WRONG, "task %u: %s", task, q.result.text);
         }
         kit_worker_close(&worker);
@@ -359,7 +359,7 @@ Test(evidence, a_faulty_device_gives_itself_up)
     fixture_open((struct kit_shape){.shards = 1}, GM_LIE_NONE, 1);
     gm_lie_set(worker.executor, GM_LIE_SCALED);
     for (int always = 0; always < 2; always++) {
-        full_set_init(&q, 0, 0);
+        all_values_audit_init(&q, 0, 0);
         cr_assert(kit_evidence_make(&q) == GM_UNTRUSTED && q.faulty && q.evidence.size_bytes == 0);
         cr_assert_not_null(strstr(kit_err.text, always ? "the operation gives" : "two runs"), "%s",
                            kit_err.text);

@@ -17,7 +17,7 @@ static uint64_t frozen_clock_ns(void)
     return 1;
 }
 
-static const char *no_kernel(const struct gm_device *device, uint32_t index)
+static const char *kernel_name_stub(const struct gm_device *device, uint32_t index)
 {
     (void)device, (void)index;
     return NULL;
@@ -39,7 +39,7 @@ static void group_begin(enum gm_lie lie, bool overlaps)
     kit_segment_begin(worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
     worker->memory.spare_results = overlaps ? 2 : 0;
     for (int i = 0; i < CARDS; i++) {
-        cards[i].device->kernel_at = overlaps ? no_kernel : NULL;
+        cards[i].device->kernel_at = overlaps ? kernel_name_stub : NULL;
         members[i] =
             (struct gm_parallel_member){.executor = cards[i].executor, .memory = &worker->memory};
         gm_engine_executor_prepare(cards[i].executor, &worker->memory, &worker->segment);
@@ -64,7 +64,7 @@ static struct gm_hash single_device_chain(uint32_t steps)
     kit_segment_begin(worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
     while (steps-- > 0)
         MUST(kit_step(worker));
-    const struct gm_hash chain = gm_engine_head(worker->engine)->chain;
+    const struct gm_hash chain = gm_engine_segment_head(worker->engine)->chain;
     kit_worker_close(worker);
     return chain;
 }
@@ -82,7 +82,7 @@ Test(group, the_chain_is_that_of_one_device_while_members_come_and_go)
             if (step % 2 == 1) /* The audit runs on a different set of devices than the step did. */
                 cr_assert_eq(kit_audit(worker, step - 1, step).outcome, GM_AUDIT_RIGHT);
         }
-        cr_assert(gm_hash_equal(&gm_engine_head(worker->engine)->chain, &expected));
+        cr_assert(gm_hash_equal(&gm_engine_segment_head(worker->engine)->chain, &expected));
         group_end();
     }
     kit_job_close(&job);
@@ -101,7 +101,7 @@ Test(group, a_step_that_loses_a_member_can_be_repeated_without_it)
         cr_assert_eq(members[i].failure.status, i == 2 ? GM_CANCELLED : GM_OK);
     group_resize(2);
     MUST(kit_step(worker));
-    cr_assert(gm_hash_equal(&gm_engine_head(worker->engine)->chain, &expected));
+    cr_assert(gm_hash_equal(&gm_engine_segment_head(worker->engine)->chain, &expected));
     group_end();
     kit_job_close(&job);
 }

@@ -61,7 +61,7 @@ static struct gm_segment_draw audit_draw_of(const struct gm_segment *segment,
 {
     const struct gm_segment_head head = {.count = step + 1 - segment->first,
                                          .chain = segment->recipe};
-    return gm_segment_draw(segment, recipe, cost, &recipe->feed, &head, nonce);
+    return gm_segment_audited_tasks_draw(segment, recipe, cost, &recipe->feed, &head, nonce);
 }
 
 Test(segment, tasks_read_only_earlier_ones)

@@ -108,8 +108,9 @@ static const uint8_t ZEROS[GM_TILE_BYTES];
 
 /* Fabricates a task's trace records, with the first outputs of the two operations in `changed`
    altered. */
-static void task_make_up(struct gm_manifest *manifest, struct gm_hash *roots, uint32_t index,
-                         const uint32_t changed[static 2], struct gm_buf *out)
+static void task_trace_fabricate(struct gm_manifest *manifest, struct gm_hash *roots,
+                                 uint32_t index, const uint32_t changed[static 2],
+                                 struct gm_buf *out)
 {
     const struct gm_task task = {.iterations = 1};
     const struct gm_attestation attestation = {.work.status = GM_WORK_DONE};
@@ -139,8 +140,9 @@ static void task_make_up(struct gm_manifest *manifest, struct gm_hash *roots, ui
     gm_answer_shape_fini(&shape);
 }
 
-static struct gm_evidence_case side_make_up(const struct kit_job *job,
-                                            const uint32_t changed[static 2], struct gm_buf *out)
+static struct gm_evidence_case dispute_evidence_fabricate(const struct kit_job *job,
+                                                          const uint32_t changed[static 2],
+                                                          struct gm_buf *out)
 {
     const uint32_t count = gm_segment_task_count(job->recipe, 1);
     struct gm_hash *roots =
@@ -157,13 +159,13 @@ static struct gm_evidence_case side_make_up(const struct kit_job *job,
     gm_buf_init(&parts, GM_SEGMENT_EVIDENCE_MAX);
     gm_buf_init(out, GM_SEGMENT_EVIDENCE_MAX);
     for (uint32_t i = 0; i < count; i++)
-        task_make_up(&manifest, roots, i, changed, &parts);
+        task_trace_fabricate(&manifest, roots, i, changed, &parts);
     gm_manifest_encode(&manifest, count, out);
     gm_buf_append(out, parts.data, parts.size_bytes);
     const struct gm_evidence_case side = {.recipe = job->recipe,
                                           .programs = manifest.programs,
                                           .before = gm_state_root(roots, job->recipe->state_count),
-                                          .commit = gm_manifest_commit(&manifest),
+                                          .commit = gm_manifest_commitment_make(&manifest),
                                           .query = {.step = 1, .kind = GM_QUERY_TRACE}};
     gm_buf_fini(&parts);
     gm_mem_free(roots);
@@ -176,8 +178,8 @@ static struct gm_evidence_difference difference_of(const struct kit_job *job, ui
     struct gm_evidence_difference difference;
     struct gm_buf sides[2];
     const struct gm_evidence_case cases[2] = {
-        side_make_up(job, (uint32_t[]){UINT32_MAX, UINT32_MAX}, &sides[0]),
-        side_make_up(job, (uint32_t[]){first, second}, &sides[1])};
+        dispute_evidence_fabricate(job, (uint32_t[]){UINT32_MAX, UINT32_MAX}, &sides[0]),
+        dispute_evidence_fabricate(job, (uint32_t[]){first, second}, &sides[1])};
     MUST(gm_evidence_compare(cases,
                              (struct gm_bytes[]){gm_buf_view(&sides[0]), gm_buf_view(&sides[1])},
                              &difference, &kit_err));

@@ -21,7 +21,7 @@ static void kernel_corrupt(const char *name)
     memcpy(strchr(wrong, '=') + 1, name, strlen(name) + 1);
 }
 
-static void subjects_open(void)
+static void tested_devices_open(void)
 {
     const struct gm_device_options options = {.thread_count = 1, .memory_bytes_max = MEMORY_BYTES};
     cr_assert_eq(putenv(wrong), 0);
@@ -31,7 +31,7 @@ static void subjects_open(void)
     subjects[1].device = cuda_open_limited(MEMORY_BYTES);
 }
 
-static void subjects_close(void)
+static void tested_devices_close(void)
 {
     for (int i = 0; i < 2; i++)
         subjects[i].device->ops->close(subjects[i].device);
@@ -39,7 +39,7 @@ static void subjects_close(void)
 
 /* Corrupts the kernel named by `ctx`, if any, after LATE matmuls on the GPU, and stops the stress
    test once the fault would have shown. */
-static bool card_watch(void *ctx, const struct gm_load_subject *subject)
+static bool gpu_fault_inject_and_stop(void *ctx, const struct gm_load_subject *subject)
 {
     if (subject == &subjects[1] && subject->product_count == LATE && ctx != NULL)
         kernel_corrupt(ctx);
@@ -48,7 +48,7 @@ static bool card_watch(void *ctx, const struct gm_load_subject *subject)
 
 static enum gm_status stress_test_run(const char *late_kernel)
 {
-    const struct gm_load_calls calls = {card_watch, (void *)late_kernel};
+    const struct gm_load_calls calls = {gpu_fault_inject_and_stop, (void *)late_kernel};
     return gm_load_test(subjects, 2, HOUR_MS, calls, &err);
 }
 
@@ -62,27 +62,27 @@ static void card_fault_expect(enum gm_status status, const char *fault)
 
 Test(stress_test_run, sound_devices_pass_with_most_of_the_cards_memory_in_use)
 {
-    subjects_open();
+    tested_devices_open();
     cr_assert_eq(stress_test_run(NULL), GM_CANCELLED, "%s: %s", err.text, subjects[1].fault.text);
     cr_assert_gt(subjects[0].product_count, 0);
     cr_assert_gt(subjects[1].memory_bytes, MEMORY_BYTES / 2);
-    subjects_close();
+    tested_devices_close();
 }
 
 Test(stress_test_run, a_kernel_that_is_always_wrong_differs_from_the_cpu)
 {
-    subjects_open();
+    tested_devices_open();
     kernel_corrupt(KERNEL);
     card_fault_expect(stress_test_run(NULL), "differs from the CPU's");
-    subjects_close();
+    tested_devices_close();
 }
 
 Test(stress_test_run, a_kernel_that_goes_wrong_after_a_while_is_found)
 {
-    subjects_open();
+    tested_devices_open();
     card_fault_expect(stress_test_run(KERNEL), "differs from the same product's first");
     cr_assert_geq(subjects[1].product_count, LATE);
-    subjects_close();
+    tested_devices_close();
 }
 
 static const struct gm_device_ops *sound_ops;
@@ -105,12 +105,12 @@ static enum gm_status lossy_copy(struct gm_buffer *target, uint64_t offset_bytes
 
 Test(stress_test_run, one_wrong_bit_in_memory_is_found)
 {
-    subjects_open();
+    tested_devices_open();
     sound_ops = subjects[1].device->ops;
     struct gm_device_ops lossy = *sound_ops;
     lossy.copy = lossy_copy;
     subjects[1].device->ops = &lossy;
     card_fault_expect(stress_test_run(NULL), "differs from the same product's first");
     cr_assert_eq(subjects[1].product_count, LATE);
-    subjects_close();
+    tested_devices_close();
 }

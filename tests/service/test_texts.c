@@ -81,7 +81,7 @@ static const char *options_of(const char *const *list, bool has_gpu)
     struct gm_args args;
     cr_assert_eq(gm_args_from_list(&verb, list, &args, NULL), GM_OK);
     cr_assert_eq(gm_service_options_complete(&args, has_gpu, NULL), GM_OK);
-    gm_service_options_write(output_reset(), &args, true, gm_service_options_word);
+    gm_service_options_write(output_reset(), &args, true, gm_service_option_quoted_append);
     return gm_service_buf_string(&out);
 }
 

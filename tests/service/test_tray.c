@@ -80,7 +80,7 @@ Test(tray, quitting_waits_for_the_work_unless_the_owner_insists)
     cr_assert_eq(tray_step_after(0, GM_TRAY_QUIT), GM_TRAY_EXIT);
 }
 
-static struct gm_tray_face face_of(const char *text)
+static struct gm_tray_face tray_appearance_from_json(const char *text)
 {
     struct gm_tray_face face;
     json_t *glance = text != NULL ? json_loads(text, 0, NULL) : NULL;
@@ -102,13 +102,15 @@ static bool menu_has_command(const struct gm_tray_face *face, enum gm_tray_comma
 Test(tray, the_icon_shows_the_state_and_the_earnings_and_always_offers_to_quit)
 {
     tray_start();
-    const struct gm_tray_face silent = face_of(NULL);
-    const struct gm_tray_face works =
-        face_of("{\"state\": \"working\", \"lines\": [\"earned: 2 EUR in all\", \"held: 1 EUR\"]}");
-    const struct gm_tray_face waits = face_of("{\"state\": \"waiting\", \"why\": \"on battery\"}");
-    const struct gm_tray_face paused = face_of("{\"state\": \"waiting\", \"paused\": true}");
+    const struct gm_tray_face silent = tray_appearance_from_json(NULL);
+    const struct gm_tray_face works = tray_appearance_from_json(
+        "{\"state\": \"working\", \"lines\": [\"earned: 2 EUR in all\", \"held: 1 EUR\"]}");
+    const struct gm_tray_face waits =
+        tray_appearance_from_json("{\"state\": \"waiting\", \"why\": \"on battery\"}");
+    const struct gm_tray_face paused =
+        tray_appearance_from_json("{\"state\": \"waiting\", \"paused\": true}");
     cr_assert_eq(worker_exit_step(7), GM_TRAY_WARN);
-    const struct gm_tray_face failed = face_of(NULL);
+    const struct gm_tray_face failed = tray_appearance_from_json(NULL);
     cr_assert_str_eq(works.tip, "Gradmill: working\nearned: 2 EUR in all");
     cr_assert_str_eq(works.items[2].text, "held: 1 EUR");
     cr_assert_str_eq(waits.tip, "Gradmill: waiting, on battery");
@@ -135,7 +137,7 @@ Test(tray, no_text_of_a_broker_crowds_out_or_forges_a_command)
         gm_buf_print(&text, ", \"a\\nQuit\\t%0900d\"", i);
     gm_buf_print(&text, "]}");
     tray_start();
-    const struct gm_tray_face face = face_of(gm_service_buf_string(&text));
+    const struct gm_tray_face face = tray_appearance_from_json(gm_service_buf_string(&text));
     gm_buf_fini(&text);
     cr_assert(menu_has_command(&face, GM_TRAY_QUIT) && menu_has_command(&face, GM_TRAY_PAUSE));
     for (unsigned i = 0; i < face.item_count; i++)
@@ -150,7 +152,7 @@ Test(tray, options_come_back_as_the_words_that_were_written)
     struct gm_names split = {0};
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     for (size_t i = 0; i < 6; i++) {
-        gm_service_options_word(&text, words[i]);
+        gm_service_option_quoted_append(&text, words[i]);
         gm_buf_print(&text, " \t");
     }
     cr_assert_eq(gm_service_options_split(gm_service_buf_string(&text), &split), GM_OK);

@@ -68,11 +68,11 @@ Test(contract, calldata_is_that_of_eth_abi)
     const struct gm_settlement_claim claim = claim_make();
     struct gm_payout_tree tree = {.contract = claim.contract, .root = claim.root};
     expect_data(gm_contract_claim_data(&claim), CLAIM_DATA);
-    expect_data(gm_contract_propose_data(&tree, 20811),
+    expect_data(gm_contract_root_proposal_calldata(&tree, 20811),
                 "0x7824e7d1" ONES
                 "000000000000000000000000000000000000000000000000000000000000514b");
     tree.contract.chain = GM_CHAIN_SOLANA;
-    cr_assert_null(gm_contract_propose_data(&tree, 20811));
+    cr_assert_null(gm_contract_root_proposal_calldata(&tree, 20811));
 }
 
 /* ---- a fake JSON-RPC server that replaces libcurl ---- */

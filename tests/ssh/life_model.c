@@ -99,7 +99,7 @@ static void reboot(struct world *world, struct node *node)
     world->has_new_key |= one_in(world, 12);
 }
 
-static void trouble_draw(struct world *world)
+static void random_failure_inject(struct world *world)
 {
     struct node *node = &world->nodes[random_below(world, world->node_count)];
     const uint64_t kind = random_below(world, 40);
@@ -143,7 +143,7 @@ void world_time_advance(struct world *world, uint64_t span_ms)
         const bool was_linked = world->login != NULL;
         world->now_ms += world->trouble_ticks > 0 ? TICK_MS : 10 * MINUTE_MS;
         if (world->trouble_ticks > 0 && one_in(world, world->trouble_ticks))
-            trouble_draw(world);
+            random_failure_inject(world);
         if (world->now_ms < world->cut_until_ms)
             logout(world);
         if (world->now_ms < world->cut_until_ms || world->now_ms < world->refused_until_ms ||
@@ -191,7 +191,7 @@ static enum gm_status space_check(struct world *world, struct gm_error *err)
     return is_full(world) ? gm_error_set(err, GM_NO_SPACE, "<full>") : GM_OK;
 }
 
-static enum gm_status wanted_check(const struct world *world, struct gm_error *err)
+static enum gm_status ban_or_stop_check(const struct world *world, struct gm_error *err)
 {
     if (world->is_banned)
         return gm_error_set(err, GM_UNTRUSTED, "<banned>");
@@ -330,7 +330,7 @@ static enum gm_status watch_order_do(struct world *world, bool stops, struct gm_
             break;
         }
         world_time_advance(world, TICK_MS);
-        GM_TRY(wanted_check(world, &event->result));
+        GM_TRY(ban_or_stop_check(world, &event->result));
         GM_TRY(link_check(world, &event->result));
     }
     return GM_OK;
@@ -352,8 +352,8 @@ static enum gm_status clean_order_do(struct world *world, struct gm_life_event *
     return GM_OK;
 }
 
-static enum gm_status command_do(struct world *world, enum gm_life_order order,
-                                 struct gm_life_event *event)
+static enum gm_status remote_command_simulate(struct world *world, enum gm_life_order order,
+                                              struct gm_life_event *event)
 {
     switch (order) {
     case GM_LIFE_TUNNEL:
@@ -379,8 +379,8 @@ static enum gm_status command_do(struct world *world, enum gm_life_order order,
     }
 }
 
-static enum gm_status order_do(struct world *world, const struct gm_life_orders *orders,
-                               struct gm_life_event *event)
+static enum gm_status order_simulate(struct world *world, const struct gm_life_orders *orders,
+                                     struct gm_life_event *event)
 {
     struct gm_error *err = &event->result;
     if (orders->order == GM_LIFE_NONE)
@@ -388,17 +388,17 @@ static enum gm_status order_do(struct world *world, const struct gm_life_orders 
     if (orders->order == GM_LIFE_LOGIN)
         logout(world);
     for (; world->now_ms < orders->due_ms; world_time_advance(world, TICK_MS))
-        GM_TRY(wanted_check(world, err));
+        GM_TRY(ban_or_stop_check(world, err));
     world_time_advance(world, TICK_MS);
     if (!world->is_leaving)
-        GM_TRY(wanted_check(world, err));
+        GM_TRY(ban_or_stop_check(world, err));
     if (orders->order == GM_LIFE_LOGIN)
         return login(world, err);
     world->is_serving |= orders->order == GM_LIFE_AWAIT;
     if (orders->order == GM_LIFE_AWAIT)
         return GM_OK;
     GM_TRY(link_check(world, err));
-    GM_TRY(command_do(world, orders->order, event));
+    GM_TRY(remote_command_simulate(world, orders->order, event));
     if (orders->order == GM_LIFE_WATCH || orders->order == GM_LIFE_DRAIN || !one_in(world, 50))
         return GM_OK;
     logout(world); /* The command has taken effect, but its reply is lost. */
@@ -412,7 +412,7 @@ void world_orders_execute(struct world *world, const struct gm_life_orders *orde
 {
     *out = (struct gm_life_event){.is_idle = false};
     world->removed_count = 0;
-    const enum gm_status status = order_do(world, orders, out);
+    const enum gm_status status = order_simulate(world, orders, out);
     out->result.status = status;
     out->is_linked =
         world->login != NULL && !(world->plant == PLANT_FAILURE_IS_A_CUT && status != GM_OK);

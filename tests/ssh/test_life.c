@@ -39,7 +39,7 @@ static const struct node *node_named_after(const struct world *world, const char
 
 /* ---- oracle 3: messages are true ---- */
 
-static bool ending_is_true(struct run *run, const char *text)
+static bool is_exit_message_accurate(struct run *run, const char *text)
 {
     struct world *world = &run->world;
     const struct node *node = world->login;
@@ -63,7 +63,7 @@ static bool message_is_true(struct run *run, const char *text)
     const struct node *node = world->login;
     if (run->orders.order == GM_LIFE_QUIT && contains(text, "files"))
         return contains(text, "removed the files") || contains(text, "were killed") ||
-               ending_is_true(run, text);
+               is_exit_message_accurate(run, text);
     if (contains(text, "while its worker runs on"))
         return node_named_after(world, text, "has reached ") == node &&
                node_named_after(world, text, "runs on ")->has_worker;
@@ -100,7 +100,7 @@ static void notes_check(struct run *run)
 
 /* ---- oracles 1 and 4: no lost steps, and no host given up early ---- */
 
-static void progress_note(struct run *run)
+static void run_progress_record(struct run *run)
 {
     struct world *world = &run->world;
     const enum gm_status status = run->event.result.status;
@@ -190,7 +190,7 @@ static void life_simulate(struct run *run, uint64_t seed, enum plant plant, unsi
         world->is_leaving = run->life.is_leaving;
         if (prints)
             step_print(run);
-        progress_note(run);
+        run_progress_record(run);
         notes_check(run);
         supervision_check(run);
         if (run->life.is_lost && !was_lost)

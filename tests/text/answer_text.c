@@ -34,10 +34,10 @@ static bool answer_print(const struct gm_token_io *speech, enum gm_answer_kind k
         prompt[i] = (uint32_t)json_integer_value(json_array_get(given, i));
     gm_answer_text_init(&text, speech, kind, prompt, count);
     for (size_t i = 0; i < json_array_size(answer); i++) {
-        gm_answer_text_add(&text, (uint32_t)json_integer_value(json_array_get(answer, i)));
+        gm_answer_text_token_add(&text, (uint32_t)json_integer_value(json_array_get(answer, i)));
         good &= parts_only_grew(&text, before);
     }
-    json_t *message = gm_answer_text_end(&text);
+    json_t *message = gm_answer_text_to_message(&text);
     good &= parts_only_grew(&text, before) && json_dumpf(message, stdout, JSON_ENSURE_ASCII) == 0;
     (void)putchar('\n');
     json_decref(message);

@@ -144,7 +144,7 @@ Test(added_tokens, an_image_token_without_a_row_is_refused_only_in_texts)
     gm_tokenizer_vocab_fit(tokenizer, FIRST_ID);
     cr_assert_eq(gm_tokenizer_encode(tokenizer, text, true, &ids, &err), GM_OK);
     gm_tokenizer_vocab_fit(tokenizer, FIRST_ID + 1);
-    cr_assert_eq(gm_tokenizer_vocab(tokenizer), FIRST_ID + 1);
+    cr_assert_eq(gm_tokenizer_vocab_size(tokenizer), FIRST_ID + 1);
     cr_assert_eq(gm_tokenizer_encode(tokenizer, (struct gm_bytes){text.data, 5}, true, &ids, &err),
                  GM_OK);
     cr_assert_eq(gm_tokenizer_encode(tokenizer, text, true, &ids, &err), GM_UNSUPPORTED);

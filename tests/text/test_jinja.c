@@ -9,7 +9,7 @@
 static struct gm_error err;
 static struct gm_buf text, spans, reads;
 
-static void note_read(void *ctx, const json_t *object, const char *key)
+static void variable_read_record(void *ctx, const json_t *object, const char *key)
 {
     char note[64];
     int size = snprintf(note, sizeof note, "%s%s ", object == ctx ? "" : ".", key ? key : "*");
@@ -35,7 +35,7 @@ static enum gm_status render(const char *source, json_t *variables)
     struct gm_jinja *template;
     GM_TRY(gm_jinja_parse((struct gm_bytes){(const uint8_t *)source, strlen(source)}, &template,
                           &err));
-    struct gm_jinja_output out = {&text, &spans, note_read, variables, false};
+    struct gm_jinja_output out = {&text, &spans, variable_read_record, variables, false};
     enum gm_status status = gm_jinja_render(template, variables, &out, &err);
     cr_assert_eq(gm_jinja_has_generation(template), strstr(source, "endgeneration") != NULL);
     gm_jinja_free(template);

@@ -151,7 +151,7 @@ Test(tokenizer, loses_nothing)
                       text);
             for (size_t at = 0; at < whole.size_bytes; at += 4) {
                 const struct gm_bytes token =
-                    gm_tokenizer_text(tokenizer, gm_load_u32(whole.data + at));
+                    gm_tokenizer_token_text(tokenizer, gm_load_u32(whole.data + at));
                 gm_buf_append(&said, token.data, token.size_bytes);
             }
             cr_assert(gm_bytes_equal(gm_buf_view(&said), bytes), "%.*s", (int)bytes.size_bytes,
@@ -183,14 +183,14 @@ Test(tokenizer, splits_by_case_under_o200k)
 Test(tokenizer, says_what_tokens_stand_for)
 {
     struct gm_tokenizer *tokenizer = tokenizer_open("llama3.json");
-    const uint32_t end = gm_tokenizer_find(tokenizer, "<|end|>");
-    const struct gm_bytes text = gm_tokenizer_text(tokenizer, end);
+    const uint32_t end = gm_tokenizer_added_token_find(tokenizer, "<|end|>");
+    const struct gm_bytes text = gm_tokenizer_token_text(tokenizer, end);
     cr_assert_eq(gm_tokenizer_bos_token(tokenizer), end);
     cr_assert_eq(text.size_bytes, 7);
-    cr_assert(gm_tokenizer_special(tokenizer, end));
-    cr_assert_eq(gm_tokenizer_vocab(tokenizer), end + 3);
-    cr_assert_eq(gm_tokenizer_find(tokenizer, "<|nobody|>"), GM_TOKEN_NONE);
-    cr_assert_eq(gm_tokenizer_text(tokenizer, UINT32_MAX).size_bytes, 0);
+    cr_assert(gm_tokenizer_is_special(tokenizer, end));
+    cr_assert_eq(gm_tokenizer_vocab_size(tokenizer), end + 3);
+    cr_assert_eq(gm_tokenizer_added_token_find(tokenizer, "<|nobody|>"), GM_TOKEN_NONE);
+    cr_assert_eq(gm_tokenizer_token_text(tokenizer, UINT32_MAX).size_bytes, 0);
     gm_tokenizer_free(tokenizer);
 }
 

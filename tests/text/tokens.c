@@ -19,7 +19,7 @@ static enum gm_status ids_print(const struct gm_tokenizer *tokenizer, struct gm_
     GM_TRY(gm_tokenizer_offsets_map(tokenizer, text, NULL, 0, &mapped_bytes, err));
     for (size_t i = 0; i < ids->size_bytes; i += 4) {
         (void)printf("%u ", gm_load_u32(ids->data + i));
-        token_bytes += gm_tokenizer_text(tokenizer, gm_load_u32(ids->data + i)).size_bytes;
+        token_bytes += gm_tokenizer_token_text(tokenizer, gm_load_u32(ids->data + i)).size_bytes;
     }
     (void)printf("\n");
     if (!gm_bytes_equal(gm_buf_view(ids), gm_buf_view(parts)))

@@ -18,7 +18,7 @@ static enum gm_status terms_add(struct gm_tlog_assent *assent, int who, uint64_t
         terms.terms.operators[i] = keys[i + 1].public_key;
     gm_buf_init(&token, GM_TOKEN_BYTES_MAX);
     cr_assert_eq(gm_terms_token_sign(&terms, &keys[who], &token, NULL), GM_OK);
-    const enum gm_status status = gm_tlog_assent_add(assent, gm_buf_view(&token), NULL);
+    const enum gm_status status = gm_tlog_terms_approval_add(assent, gm_buf_view(&token), NULL);
     gm_buf_fini(&token);
     return status;
 }

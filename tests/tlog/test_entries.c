@@ -12,7 +12,7 @@ static bool entry_find_by_hex(struct gm_tlog_entries *entries, const char *hex)
 {
     struct gm_hash entry;
     cr_assert(gm_hash_from_hex(&entry, hex));
-    return gm_tlog_entries_find(entries, &entry);
+    return gm_tlog_entries_mark_found(entries, &entry);
 }
 
 Test(entries, each_token_counts_once_and_a_missing_one_is_named)
@@ -26,7 +26,7 @@ Test(entries, each_token_counts_once_and_a_missing_one_is_named)
     const char *paths[] = {gm_folder_path(&files, "one"), folder.path};
     cr_assert_eq(gm_tlog_entries_read(&entries, paths, 2, &err), GM_OK, "%s", err.text);
     cr_assert_eq(entries.count, 2);
-    cr_assert(!gm_tlog_entries_find(&entries, &(struct gm_hash){{1}}));
+    cr_assert(!gm_tlog_entries_mark_found(&entries, &(struct gm_hash){{1}}));
     cr_assert(entry_find_by_hex(&entries, ABC));
     cr_assert_eq(gm_tlog_entries_inclusion_check(&entries, &err), GM_UNTRUSTED);
     cr_assert(strstr(err.text, folder.path) && strstr(err.text, A) && strstr(err.text, "1 of 2"),
@@ -38,7 +38,7 @@ Test(entries, each_token_counts_once_and_a_missing_one_is_named)
     gm_folder_free(&folder);
 }
 
-static enum gm_status read_one(const char *path)
+static enum gm_status entries_file_read(const char *path)
 {
     struct gm_tlog_entries entries = {.count = 0};
     const enum gm_status status = gm_tlog_entries_read(&entries, &path, 1, NULL);
@@ -50,9 +50,9 @@ Test(entries, no_tokens_are_an_error_and_never_a_pass)
 {
     static const uint8_t large[GM_TOKEN_BYTES_MAX + 1];
     const struct gm_folder folder = gm_folder_new();
-    cr_assert_eq(read_one(folder.path), GM_USAGE);
-    cr_assert_eq(read_one(gm_folder_path(&folder, "large")), GM_NOT_FOUND);
+    cr_assert_eq(entries_file_read(folder.path), GM_USAGE);
+    cr_assert_eq(entries_file_read(gm_folder_path(&folder, "large")), GM_NOT_FOUND);
     gm_folder_write(&folder, "large", large, sizeof large);
-    cr_assert_eq(read_one(gm_folder_path(&folder, "large")), GM_INVALID);
+    cr_assert_eq(entries_file_read(gm_folder_path(&folder, "large")), GM_INVALID);
     gm_folder_free(&folder);
 }

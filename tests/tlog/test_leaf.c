@@ -147,10 +147,10 @@ static enum gm_status day_add(uint64_t day, struct gm_tlog_row a, struct gm_tlog
                               struct gm_error *err)
 {
     leaf = (struct gm_leaf){.kind = GM_LEAF_ENTRY};
-    cr_assert_eq(gm_tlog_books_add(&books, &leaf, err), GM_OK);
+    cr_assert_eq(gm_tlog_books_leaf_apply(&books, &leaf, err), GM_OK);
     leaf = (struct gm_leaf){
         .kind = GM_LEAF_DAY, .day = day, .parts = 1, .row_count = 2, .rows = {a, b}};
-    return gm_tlog_books_add(&books, &leaf, err);
+    return gm_tlog_books_leaf_apply(&books, &leaf, err);
 }
 
 Test(books, add_up)
@@ -201,10 +201,10 @@ Test(books, name_the_rule_that_is_broken)
 Test(books, parts_of_a_day_follow_one_another)
 {
     leaf = (struct gm_leaf){.kind = GM_LEAF_ENTRY};
-    cr_assert_eq(gm_tlog_books_add(&books, &leaf, NULL), GM_OK);
+    cr_assert_eq(gm_tlog_books_leaf_apply(&books, &leaf, NULL), GM_OK);
     leaf = (struct gm_leaf){.kind = GM_LEAF_DAY, .day = 5, .parts = 2, .row_count = 1};
     leaf.rows[0] = row_make(GM_ACCOUNT_OUTSIDE, 0, -1);
-    cr_assert_eq(gm_tlog_books_add(&books, &leaf, NULL), GM_OK);
+    cr_assert_eq(gm_tlog_books_leaf_apply(&books, &leaf, NULL), GM_OK);
     const struct gm_tlog_books half = books;
     const struct {
         enum gm_leaf_kind kind;
@@ -223,7 +223,7 @@ Test(books, parts_of_a_day_follow_one_another)
         leaf.day = next[i].day;
         leaf.part = next[i].part;
         leaf.rows[0] = row_make(next[i].account, 0, 1);
-        cr_assert_eq(gm_tlog_books_add(&books, &leaf, NULL), next[i].status, "%zu", i);
+        cr_assert_eq(gm_tlog_books_leaf_apply(&books, &leaf, NULL), next[i].status, "%zu", i);
     }
     gm_tlog_books_fini(&books);
 }

@@ -139,7 +139,7 @@ Test(replay, finds_that_another_log_is_not_what_was_noted_of_it)
     gm_leaf_put_other_checkpoint(&log.leaf, text);
     leaf_add(&log);
     day_add(&log, 10, "c", 1);
-    cr_assert_eq(gm_tlog_others_add(&replay.others, other.public, NULL), GM_OK);
+    cr_assert_eq(gm_tlog_other_log_add(&replay.others, other.public, NULL), GM_OK);
     cr_assert_eq(replay_run(&log, &err), GM_UNTRUSTED);
     cr_assert(strstr(err.text, "leaf 1") && strstr(err.text, "REWRITTEN"), "%s", err.text);
     gm_tlog_replay_fini(&replay);

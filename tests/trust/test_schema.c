@@ -33,7 +33,7 @@ static const struct gm_schema_field point_fields[] = {
     GM_SCHEMA_END,
 };
 
-static bool is_on(const void *record)
+static bool is_sample_enabled(const void *record)
 {
     return ((const struct sample *)record)->on;
 }
@@ -49,7 +49,7 @@ static const struct gm_schema_field range_fields[] = {
 static const struct gm_schema_field sample_fields[] = {
     SAMPLE(0, small, &gm_schema_uint, .min = 1, .max = 9),
     SAMPLE(1, on, &gm_schema_bit),
-    SAMPLE(2, later, &gm_schema_uint, .exists = is_on),
+    SAMPLE(2, later, &gm_schema_uint, .exists = is_sample_enabled),
     SAMPLE(3, name, &gm_schema_string, .optional = true),
     SAMPLE(4, tag, &gm_schema_bytes, .flag = GM_SCHEMA_MEMBER(struct sample, tagged)),
     GM_SCHEMA_GROUP(5, "range", range_fields, .optional = true),

@@ -60,7 +60,7 @@ Test(paths, backslashes_work_and_no_name_reaches_a_stream_or_linuxs_folders)
     OK(gm_dir_make(IN(folder, "a\\b\\c"), 0755, &err));
     text_write(IN(folder, "a\\b\\c\\d"), "text");
     cr_assert(SetCurrentDirectoryW(WIDE(IN(folder, "a")) + 4));
-    file_is("b\\..\\b/c\\d", "text");
+    path_text_expect("b\\..\\b/c\\d", "text");
     OK(gm_path_current(here, &err));
     cr_assert(strchr(here, '\\') == NULL && gm_path_is_same(here, IN(folder, "a")), "%s", here);
     cr_assert_eq(gm_file_open("b/c/d:hidden", GM_FILE_WRITE | GM_FILE_CREATE, &file, &err),
@@ -97,7 +97,7 @@ Test(holds, a_scanner_is_waited_for_by_whatever_needs_its_file)
     const char *a = IN(folder, "a"), *b = IN(folder, "b");
     text_write(a, "old");
     pthread_t scanner = scanner_start(a);
-    file_is(a, "old");
+    path_text_expect(a, "old");
     (void)pthread_join(scanner, NULL);
     scanner = scanner_start(a);
     text_write(a, "new");
@@ -105,7 +105,7 @@ Test(holds, a_scanner_is_waited_for_by_whatever_needs_its_file)
     scanner = scanner_start(a);
     OK(gm_path_rename(a, b, &err));
     (void)pthread_join(scanner, NULL);
-    file_is(b, "new");
+    path_text_expect(b, "new");
     scanner = scanner_start(b);
     OK(gm_path_remove(b, &err));
     (void)pthread_join(scanner, NULL);
@@ -132,9 +132,9 @@ Test(holds, a_folder_moves_by_its_entries_or_stays_whole)
     cr_assert(!gm_path_is_taken(IN(folder, "old")) && CloseHandle(held));
     cr_assert_eq(gm_folder_move_by_entries(IN(folder, "best"), IN(folder, "old")), ERROR_SUCCESS);
     cr_assert(!gm_path_is_taken(IN(folder, "best")));
-    file_is(IN(folder, "old/sub/b"), "b");
-    file_is(IN(folder, "old/z"), "z");
-    text_is(open, "a");
+    path_text_expect(IN(folder, "old/sub/b"), "b");
+    path_text_expect(IN(folder, "old/z"), "z");
+    file_text_expect(open, "a");
     gm_file_close(&open);
     gm_scratch_remove(folder);
 }
@@ -170,7 +170,7 @@ Test(holds, a_folder_is_whole_while_it_waits_for_a_file)
     cr_assert_eq(gm_folder_move_by_entries(IN(folder, "best"), IN(folder, "old")), ERROR_SUCCESS);
     (void)pthread_join(thread, NULL);
     cr_assert(watch.stayed);
-    file_is(IN(folder, "old/a"), "a");
+    path_text_expect(IN(folder, "old/a"), "a");
     gm_scratch_remove(folder);
 }
 
@@ -241,7 +241,7 @@ Test(rights, a_list_is_private_unless_a_stranger_may_read_write_or_change_it)
         SECURITY_ATTRIBUTES rights = security_attributes_parse(rows[i].list);
         struct gm_file_info info;
         HANDLE event = CreateEventA(&rights, FALSE, FALSE, "gradmill-test-rights");
-        gm_security_describe(event, &info);
+        gm_security_access_read(event, &info);
         cr_assert(info.is_private == rows[i].is_private &&
                       info.others_write == rows[i].others_write,
                   "%s", rows[i].list);

@@ -48,17 +48,17 @@ static int input_copy(void)
     return 3;
 }
 
-static int overdue_code(void *ctx)
+static int overdue_exit_code(void *ctx)
 {
     (void)ctx;
     return 75;
 }
 
 /* Waits for a request to stop. A `stubborn` child receives it, but never finishes. */
-static int request_await(bool stubborn)
+static int stop_request_await(bool stubborn)
 {
     struct gm_stop stop;
-    OK(gm_stop_start(&stop, (struct gm_stop_calls){.overdue = stubborn ? overdue_code : NULL},
+    OK(gm_stop_start(&stop, (struct gm_stop_calls){.overdue = stubborn ? overdue_exit_code : NULL},
                      &err));
     (void)fputs("ready", stderr);
     (void)fflush(stderr);
@@ -69,7 +69,7 @@ static int request_await(bool stubborn)
 }
 
 /* Starts a grandchild that inherits this process's standard output, and outlives it. */
-static int orphan_leave(void)
+static int orphan_process_start(void)
 {
     char command[] = "child --role sleep";
     STARTUPINFOA start = {.cb = sizeof start,
@@ -81,7 +81,7 @@ static int orphan_leave(void)
 
 /* Types a line into this process's own hidden console, and prints what gm_stdio_line_read()
    gets. */
-static int console_use(void)
+static int console_round_trip(void)
 {
     static const wchar_t keys[] = L"\x00e4\x4e2d\r";
     char *line = NULL;
@@ -124,9 +124,9 @@ __attribute__((constructor)) static void role_play(void)
         Sleep(INFINITE);
     exit(strcmp(role, "words") == 0     ? words_print(__argc - 3, __argv + 3)
          : strcmp(role, "copy") == 0    ? input_copy()
-         : strcmp(role, "orphan") == 0  ? orphan_leave()
-         : strcmp(role, "console") == 0 ? console_use()
-                                        : request_await(strcmp(role, "stubborn") == 0));
+         : strcmp(role, "orphan") == 0  ? orphan_process_start()
+         : strcmp(role, "console") == 0 ? console_round_trip()
+                                        : stop_request_await(strcmp(role, "stubborn") == 0));
 }
 
 /* ---- children ---- */
@@ -204,7 +204,7 @@ Test(child, a_log_is_appended_to)
         struct gm_child child = child_start(WORDS("copy"), IN(folder, "log"));
         cr_assert_eq(gm_child_wait(&child), 3);
     }
-    file_is(IN(folder, "log"), "error\nerror\n");
+    path_text_expect(IN(folder, "log"), "error\nerror\n");
     gm_scratch_remove(folder);
 }
 

@@ -79,7 +79,8 @@ static unsigned program_start(const char *file)
     return process.dwProcessId;
 }
 
-static void use_add(unsigned pid, const char *luid, unsigned mib, const char *engine, int percent)
+static void process_gpu_usage_add(unsigned pid, const char *luid, unsigned mib, const char *engine,
+                                  int percent)
 {
     gm_text_append(counts, sizeof counts,
                    " m:pid_%u_%s_phys_0=%llu l:pid_%u_%s_phys_0_eng_0_engtype_%s=%d", pid, luid,
@@ -87,7 +88,7 @@ static void use_add(unsigned pid, const char *luid, unsigned mib, const char *en
     cr_assert(SetEnvironmentVariableA("GM_FAKE_PDH", counts));
 }
 
-static void uses_reset(void)
+static void gpu_usage_reset(void)
 {
     memcpy(counts, desktop, sizeof desktop);
     cr_assert(SetEnvironmentVariableA("GM_FAKE_PDH", counts));
@@ -99,9 +100,9 @@ static void desktop_setup(void)
 {
     card_register();
     for (unsigned i = 0; i < 30; i++)
-        use_add(100000 + 4 * i, OURS, 120, "3D", i % 3);
-    use_add(program_start("dwm.exe"), OURS, 3200, "3D", 20);
-    use_add(GetCurrentProcessId(), OURS, 4000, "Cuda", 99);
+        process_gpu_usage_add(100000 + 4 * i, OURS, 120, "3D", i % 3);
+    process_gpu_usage_add(program_start("dwm.exe"), OURS, 3200, "3D", 20);
+    process_gpu_usage_add(GetCurrentProcessId(), OURS, 4000, "Cuda", 99);
     memcpy(desktop, counts, sizeof desktop);
     cr_assert_eq(gm_sensors_open(&card, "/sys", &sensors, NULL), GM_OK);
     cr_assert_str_eq(gm_sensors_source(sensors), "WDDM");
@@ -120,8 +121,8 @@ static enum gm_limits_answer rival_poll_for(int seconds)
 Test(wddm, a_desktop_a_video_and_another_cards_game_leave_the_card_to_the_worker)
 {
     desktop_setup();
-    use_add(program_start("Player.exe"), OURS, 300, "VideoDecode", 80);
-    use_add(program_start("Game.exe"), OTHER, 6000, "3D", 95);
+    process_gpu_usage_add(program_start("Player.exe"), OURS, 300, "VideoDecode", 80);
+    process_gpu_usage_add(program_start("Game.exe"), OTHER, 6000, "3D", 95);
     for (int i = 0; i < 30; i++) {
         cr_assert_eq(rival_poll_for(1), GM_LIMITS_NO, "after %d s, for \"%s\"", i, name);
         cr_assert(reading.has_others && reading.others == 0);
@@ -136,14 +137,14 @@ Test(wddm, a_game_gets_the_card_by_its_load_or_while_paused_by_its_memory)
     desktop_setup();
     const unsigned game = program_start("Spi\u00e9l.exe");
     cr_assert_eq(rival_poll_for(5), GM_LIMITS_NO);
-    use_add(game, OURS, 100, "3D", 40);
+    process_gpu_usage_add(game, OURS, 100, "3D", 40);
     cr_assert_eq(rival_poll_for(4), GM_LIMITS_YES);
     cr_assert_str_eq(name, "Spi\u00e9l.exe");
     cr_assert_eq(reading.others, 1);
-    uses_reset();
-    use_add(game, OURS, 2000, "3D", 0);
+    gpu_usage_reset();
+    process_gpu_usage_add(game, OURS, 2000, "3D", 0);
     cr_assert_eq(rival_poll_for(40), GM_LIMITS_YES);
-    uses_reset();
+    gpu_usage_reset();
     cr_assert_eq(rival_poll_for(31), GM_LIMITS_NO);
     cr_assert_eq(gm_rival_find_by_name("", "blender,spi\u00e9l", name), GM_LIMITS_YES);
     cr_assert_eq(gm_rival_find_by_name("", "blender,spi", name), GM_LIMITS_NO);
@@ -156,7 +157,7 @@ Test(wddm, nothing_is_guessed_without_counters)
     cr_assert(SetEnvironmentVariableA("GM_FAKE_PDH", NULL));
     cr_assert_eq(rival_poll_for(8), GM_LIMITS_UNKNOWN);
     cr_assert(!reading.has_others);
-    uses_reset();
+    gpu_usage_reset();
     cr_assert_eq(rival_poll_for(1), GM_LIMITS_NO);
     gm_sensors_close(sensors);
     elsewhere.pci[11] = '0';

@@ -81,7 +81,7 @@ static const char *message_await(struct told *told, int index)
     return told->lines[index];
 }
 
-static void *ask_main(void *client)
+static void *request_thread_main(void *client)
 {
     net_ask_job(client, GM_PORT_CONTROL, 1);
     return NULL;
@@ -101,7 +101,7 @@ Test(line, a_refused_connection_is_told_at_once_and_so_is_its_return)
                                       .tell = message_record,
                                       .tell_ctx = &told};
     cr_assert_eq(gm_client_open(&config, &client, NULL), GM_OK);
-    cr_assert_eq(pthread_create(&asker, NULL, ask_main, client), 0);
+    cr_assert_eq(pthread_create(&asker, NULL, request_thread_main, client), 0);
     const char *line = message_await(&told, 0);
     char refused[1024];
     (void)snprintf(refused, sizeof refused, "again: %s: Connection refused",
@@ -128,7 +128,7 @@ static bool has_ipv6(void)
     return has;
 }
 
-static void ask_at(const struct net *net, const char *host)
+static void host_both_ports_request(const struct net *net, const char *host)
 {
     char address[NET_ADDRESS_CHARS];
     (void)snprintf(address, sizeof address, "tcp://%s:%u", host,
@@ -147,11 +147,11 @@ Test(line, a_broker_at_every_address_answers_at_each)
                    gm_server_port(net.server, GM_PORT_CONTROL));
     net_shut(&net);
     net_reopen(&net);
-    ask_at(&net, "127.0.0.1");
-    ask_at(&net, "localhost");
+    host_both_ports_request(&net, "127.0.0.1");
+    host_both_ports_request(&net, "localhost");
     if (has_ipv6()) {
-        ask_at(&net, "[::1]");
-        ask_at(&net, "::1");
+        host_both_ports_request(&net, "[::1]");
+        host_both_ports_request(&net, "::1");
     }
     net_close(&net);
 }
@@ -181,7 +181,7 @@ Test(line, brokers_that_stand_in_for_each_other_are_tried_in_turn)
 
 /* Sends a request just after a broker has gone away. It may fail with GM_PEER once, and is then
    retried. */
-static void ask_after_loss(struct gm_client *client, enum gm_port port, uint8_t name)
+static void request_after_broker_loss(struct gm_client *client, enum gm_port port, uint8_t name)
 {
     struct gm_error err = {.status = GM_OK};
     if (net_try_job(client, port, name, &err) == GM_OK)
@@ -203,8 +203,8 @@ Test(line, a_broker_names_those_that_stand_in_for_it)
     net_ask_job(client, GM_PORT_CONTROL, 1);
     cr_assert_eq(net_heard(&second, 0), 0);
     net_shut(&first);
-    ask_after_loss(client, GM_PORT_CONTROL, 2);
-    ask_after_loss(client, GM_PORT_BLOBS, 3);
+    request_after_broker_loss(client, GM_PORT_CONTROL, 2);
+    request_after_broker_loss(client, GM_PORT_BLOBS, 3);
     cr_assert_eq(net_heard(&second, 2), 2);
     gm_client_close(client);
     net_close(&second);
@@ -232,8 +232,8 @@ Test(line, blobs_come_from_a_standby_that_does_not_name_itself)
         net_reopen(standby);
         active = standby;
         standby = dead;
-        ask_after_loss(client, GM_PORT_CONTROL, 2);
-        ask_after_loss(client, GM_PORT_BLOBS, 3);
+        request_after_broker_loss(client, GM_PORT_CONTROL, 2);
+        request_after_broker_loss(client, GM_PORT_BLOBS, 3);
     }
     gm_client_close(client);
     net_reopen(standby);
@@ -275,8 +275,8 @@ Test(line, who_was_at_a_desk_follows_it_to_another_broker)
     cr_assert_eq(net_heard(&nets[1], 2), 2);
     net_shut(&nets[1]);
     partition_broker_open(&nets[2], 2, list);
-    ask_after_loss(client, GM_PORT_CONTROL, 4);
-    ask_after_loss(client, GM_PORT_BLOBS, 5);
+    request_after_broker_loss(client, GM_PORT_CONTROL, 4);
+    request_after_broker_loss(client, GM_PORT_BLOBS, 5);
     cr_assert_eq(net_heard(&nets[2], 2), 2);
     cr_assert_eq(net_heard(&nets[0], 1), 1);
     gm_client_close(client);
@@ -303,7 +303,7 @@ Test(line, every_desk_is_found_when_no_broker_names_itself)
         const uint64_t heard = net_heard(net, 0);
         gm_client_go(client, net->desk);
         net_ask_job(client, GM_PORT_CONTROL, 1);
-        ask_after_loss(client, GM_PORT_BLOBS, 2);
+        request_after_broker_loss(client, GM_PORT_BLOBS, 2);
         cr_assert_eq(gm_client_partition(client, &desks), net->desk);
         cr_assert_eq(net_heard(net, 0), heard + 2);
     }
@@ -320,7 +320,7 @@ Test(line, a_broker_at_localhost_answers_whatever_that_is)
                    gm_server_port(net.server, GM_PORT_CONTROL));
     net_shut(&net);
     net_reopen(&net);
-    ask_at(&net, "127.0.0.1");
-    ask_at(&net, "localhost");
+    host_both_ports_request(&net, "127.0.0.1");
+    host_both_ports_request(&net, "localhost");
     net_close(&net);
 }

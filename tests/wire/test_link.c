@@ -65,7 +65,7 @@ void __wrap_gm_websocket_frame_put(uint8_t *frame, enum gm_websocket_opcode opco
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
 /* Returns what a broker's link sends in answer to these bytes, after which it must hang up. */
-static const char *answer_to(const char *bytes)
+static const char *link_reply_before_hangup(const char *bytes)
 {
     static const struct gm_link_events events = {.ended = link_ended};
     struct gm_link *link;
@@ -88,16 +88,18 @@ static const char *answer_to(const char *bytes)
 
 Test(link, a_close_is_answered_although_an_earlier_write_completes_meanwhile)
 {
-    const char *answer = answer_to("GET / HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\n"
-                                   "Connection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
-                                   "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
-                                   "\x88\x80mask");
+    const char *answer =
+        link_reply_before_hangup("GET / HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\n"
+                                 "Connection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+                                 "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+                                 "\x88\x80mask");
     cr_assert_not_null(strstr(answer, "\r\n\r\n\x88\x02\x03\xe8"), "%s", answer);
 }
 
 Test(link, a_refusal_is_sent_and_what_follows_the_request_is_ignored)
 {
-    const char *answer = answer_to("GET / HTTP/1.1\r\nHost: a\r\n\r\nGET / HTTP/1.1\r\n\r\n");
+    const char *answer =
+        link_reply_before_hangup("GET / HTTP/1.1\r\nHost: a\r\n\r\nGET / HTTP/1.1\r\n\r\n");
     cr_assert_eq(strstr(answer, "HTTP/1.1 426 "), answer, "%s", answer);
     cr_assert_null(strstr(answer + 1, "HTTP/1.1"), "%s", answer);
 }

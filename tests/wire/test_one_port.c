@@ -75,7 +75,7 @@ Test(one_port, a_broker_without_the_second_port_tells_old_clients_why)
 
 /* ---- limits ---- */
 
-static bool blobs_greet(struct raw *raw, const struct net *net)
+static bool blob_handshake_is_answered(struct raw *raw, const struct net *net)
 {
     static const uint8_t greeting[8] = {0, 'S', 'P', 0, 0, 0x30, 0, 1};
     uint8_t answer[8];
@@ -92,10 +92,10 @@ Test(one_port, stalled_uploads_take_no_connection_from_control_messages)
     struct raw stalled[2], late;
     one_port_open(&net, 2, 0);
     for (int i = 0; i < 2; i++) {
-        cr_assert(blobs_greet(&stalled[i], &net));
+        cr_assert(blob_handshake_is_answered(&stalled[i], &net));
         cr_assert(raw_send(&stalled[i], begun, sizeof begun));
     }
-    cr_assert_not(blobs_greet(&late, &net), "there is no room for a third");
+    cr_assert_not(blob_handshake_is_answered(&late, &net), "there is no room for a third");
     raw_close(&late);
     struct gm_client *clients[2] = {net_client(&net, ""), net_client(&net, "")};
     for (int i = 0; i < 2; i++) {

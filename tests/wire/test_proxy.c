@@ -56,7 +56,7 @@ Test(proxy, a_wrong_url_is_refused_without_its_password)
         cr_assert(strstr(err.text, cases[i][1]) && !strstr(err.text, "secret"), "%s", err.text);
         environment_set(cases[i][0], "");
         cr_assert_eq(gm_proxy_init(&proxy, NULL, NULL), GM_OK, "it may be for other programs");
-        cr_assert_not(gm_proxy_serves(&proxy, "broker"));
+        cr_assert_not(gm_proxy_is_used_for(&proxy, "broker"));
         cr_assert_not_null(strstr(proxy.unusable.text, "HTTPS_PROXY"));
     }
 }
@@ -84,11 +84,11 @@ Test(proxy, no_proxy_is_read_as_curl_reads_it)
         struct gm_proxy proxy;
         environment_set("proxy:3128", cases[i].list);
         cr_assert_eq(gm_proxy_init(&proxy, NULL, NULL), GM_OK);
-        cr_assert_neq(gm_proxy_serves(&proxy, cases[i].host), cases[i].exempt, "%zu", i);
+        cr_assert_neq(gm_proxy_is_used_for(&proxy, cases[i].host), cases[i].exempt, "%zu", i);
         cr_assert_eq(gm_proxy_init(&proxy, "other:3128", NULL), GM_OK);
-        cr_assert(gm_proxy_serves(&proxy, cases[i].host), "the option always holds");
+        cr_assert(gm_proxy_is_used_for(&proxy, cases[i].host), "the option always holds");
         cr_assert_eq(gm_proxy_init(&proxy, "none", NULL), GM_OK);
-        cr_assert_not(gm_proxy_serves(&proxy, cases[i].host));
+        cr_assert_not(gm_proxy_is_used_for(&proxy, cases[i].host));
     }
 }
 

@@ -22,7 +22,7 @@ static void nonce_of(const struct run *run, uint32_t count, uint8_t out[GM_TOKEN
 
 /* ---- recording the worker's actions ---- */
 
-static void commit_note(struct run *run, const struct gm_msg_commit *commit)
+static void commit_check_and_record(struct run *run, const struct gm_msg_commit *commit)
 {
     struct gm_attestation head;
     cr_assert_eq(run->commit_number, 0, "two commits at once");
@@ -39,7 +39,7 @@ static void commit_note(struct run *run, const struct gm_msg_commit *commit)
     cr_assert(gm_hash_equal(&head.work.trace_root, &run->chains[run->sent]));
 }
 
-static void actions_note(struct run *run)
+static void actions_check_and_record(struct run *run)
 {
     const struct gm_worker_actions *did = &run->stage.did;
     const struct gm_worker_segment_actions *segment = &did->segment;
@@ -64,7 +64,7 @@ static void actions_note(struct run *run)
     if (run->proving)
         cr_assert_geq(run->query.step, run->keep_step, "the input of that step was freed");
     if (did->ask != NULL && did->ask->type == GM_MESSAGE_COMMIT)
-        commit_note(run, &did->ask->commit);
+        commit_check_and_record(run, &did->ask->commit);
 }
 
 void segment_event_send(struct run *run, struct gm_worker_event event)
@@ -72,13 +72,13 @@ void segment_event_send(struct run *run, struct gm_worker_event event)
     if (event.number == 0)
         event.number = run->number;
     step(&run->stage, event);
-    actions_note(run);
+    actions_check_and_record(run);
 }
 
 void wait_ms(struct run *run, uint64_t ms)
 {
     tick_after(&run->stage, ms);
-    actions_note(run);
+    actions_check_and_record(run);
 }
 
 /* ---- setup and teardown ---- */
@@ -199,7 +199,7 @@ struct gm_segment_draw audit_draw_of(const struct run *run, uint32_t index)
 {
     uint8_t nonce[GM_TOKEN_NONCE_BYTES];
     nonce_of(run, index + 1, nonce);
-    return gm_segment_draw(
+    return gm_segment_audited_tasks_draw(
         &run->segment, &run->recipe, run->cost, &run->recipe.feed,
         &(struct gm_segment_head){.count = index + 1, .chain = run->chains[index + 1]}, nonce);
 }

@@ -13,7 +13,7 @@
 
 enum { HEAD_SIZE = 4096 };
 
-static void all_send(int fd, const void *data, size_t size_bytes)
+static void bytes_send_all(int fd, const void *data, size_t size_bytes)
 {
     const char *at = data;
     while (size_bytes > 0) {
@@ -27,7 +27,7 @@ static void all_send(int fd, const void *data, size_t size_bytes)
 
 static void text_send(int fd, const char *text)
 {
-    all_send(fd, text, strlen(text));
+    bytes_send_all(fd, text, strlen(text));
 }
 
 static void range_send(const struct shelf *shelf, int fd, const char *head, enum shelf_fault fault)
@@ -44,22 +44,23 @@ static void range_send(const struct shelf *shelf, int fd, const char *head, enum
                    "Connection: close\r\n\r\n",
                    size_bytes);
     text_send(fd, line);
-    all_send(fd, shelf->blob.data + first, size_bytes / 2);
+    bytes_send_all(fd, shelf->blob.data + first, size_bytes / 2);
     if (fault == SHELF_CUTS)
         return;
     const uint8_t other = (uint8_t)~shelf->blob.data[first + size_bytes / 2];
-    all_send(fd, fault == SHELF_LIES ? &other : shelf->blob.data + first + size_bytes / 2, 1);
-    all_send(fd, shelf->blob.data + first + size_bytes / 2 + 1, size_bytes - size_bytes / 2 - 1);
+    bytes_send_all(fd, fault == SHELF_LIES ? &other : shelf->blob.data + first + size_bytes / 2, 1);
+    bytes_send_all(fd, shelf->blob.data + first + size_bytes / 2 + 1,
+                   size_bytes - size_bytes / 2 - 1);
 }
 
-static void whole_send(const struct shelf *shelf, int fd)
+static void whole_blob_send(const struct shelf *shelf, int fd)
 {
     char line[200];
     (void)snprintf(line, sizeof line,
                    "HTTP/1.1 200 OK\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n",
                    shelf->blob.size_bytes);
     text_send(fd, line);
-    all_send(fd, shelf->blob.data, shelf->blob.size_bytes);
+    bytes_send_all(fd, shelf->blob.data, shelf->blob.size_bytes);
 }
 
 static void request_serve(struct shelf *shelf, int fd)
@@ -87,7 +88,7 @@ static void request_serve(struct shelf *shelf, int fd)
                        (int)strcspn(shelf->url + 7, "/") + 7, shelf->url);
         text_send(fd, line);
     } else if (fault == SHELF_IS_DEAF) {
-        whole_send(shelf, fd);
+        whole_blob_send(shelf, fd);
     } else {
         range_send(shelf, fd, head, fault);
     }

@@ -59,7 +59,7 @@ static float weight_at(uint32_t number, uint32_t i)
     return (float)(i * 7 % 1009 + number);
 }
 
-static struct gm_hash weight_put(struct way *way, uint32_t number, struct gm_input *input)
+static struct gm_hash weight_blob_store(struct way *way, uint32_t number, struct gm_input *input)
 {
     static float data[SIDE * SIDE];
     *input = (struct gm_input){
@@ -70,12 +70,12 @@ static struct gm_hash weight_put(struct way *way, uint32_t number, struct gm_inp
 }
 
 /* Reads weight `number`, and returns how many pieces were downloaded for it. */
-static uint64_t weight_get(struct process *process, struct way *way, uint32_t number)
+static uint64_t weight_pieces_downloaded(struct process *process, struct way *way, uint32_t number)
 {
     static float data[SIDE * SIDE];
     struct gm_error err = {.status = GM_OK};
     struct gm_input input;
-    const struct gm_hash root = weight_put(way, number, &input);
+    const struct gm_hash root = weight_blob_store(way, number, &input);
     const uint64_t before = way->depot.pieces_given;
     struct gm_task_source source = gm_market_source_view(&process->market);
     cr_assert_eq(source.announce(source.ctx, NULL, 0, &err), GM_OK);
@@ -92,7 +92,7 @@ static void weight_file_damage(struct way *way, const struct gm_folder *folder, 
 {
     struct gm_input input;
     char hex[GM_HASH_HEX_SIZE];
-    const struct gm_hash root = weight_put(way, number, &input);
+    const struct gm_hash root = weight_blob_store(way, number, &input);
     const char *path = gm_folder_path(folder, gm_hash_hex(hex, &root));
     FILE *file = fopen(path, "r+b");
     cr_assert_not_null(file, "%s", path);
@@ -111,23 +111,26 @@ Test(source, frozen_weights_come_once_and_again_only_when_the_disk_lost_them)
     depot_open(&way.depot);
     connection_open(&way);
     process_begin(&process, &way, &folder);
-    cr_assert_eq(weight_get(&process, &way, 0), PIECES);
-    cr_assert_eq(weight_get(&process, &way, 1), PIECES);
-    cr_assert_eq(weight_get(&process, &way, 0), 0, "the next job on the same model");
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 0), PIECES);
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 1), PIECES);
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 0), 0, "the next job on the same model");
     weight_file_damage(&way, &folder, 1, false);
-    cr_assert_eq(weight_get(&process, &way, 1), PIECES, "changed while the worker runs");
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 1), PIECES,
+                 "changed while the worker runs");
     weight_file_damage(&way, &folder, 0, true);
-    cr_assert_eq(weight_get(&process, &way, 0), PIECES, "removed while the worker runs");
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 0), PIECES,
+                 "removed while the worker runs");
     process_end(&process);
 
     process_begin(&process, &way, &folder);
-    cr_assert_eq(weight_get(&process, &way, 0), 0, "the next process");
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 0), 0, "the next process");
     process_end(&process);
     weight_file_damage(&way, &folder, 0, false);
     weight_file_damage(&way, &folder, 1, true);
     process_begin(&process, &way, &folder);
-    cr_assert_eq(weight_get(&process, &way, 0), PIECES, "changed between two processes");
-    cr_assert_eq(weight_get(&process, &way, 1), PIECES, "removed between them");
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 0), PIECES,
+                 "changed between two processes");
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 1), PIECES, "removed between them");
     process_end(&process);
     connection_close(&way);
     gm_folder_free(&folder);
@@ -184,9 +187,9 @@ Test(source, who_has_the_model_fetches_nothing_of_it)
     connection_open(&way);
     process_begin(&process, &way, &folder);
     process.market.models = (struct gm_source_models){model_read, &asked};
-    cr_assert_eq(weight_get(&process, &way, 4), PIECES, "it is another model");
-    cr_assert_eq(weight_get(&process, &way, 5), 0);
-    cr_assert_eq(weight_get(&process, &way, 4), 0);
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 4), PIECES, "it is another model");
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 5), 0);
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 4), 0);
     cr_assert_eq(asked, 2, "what was fetched is not looked for");
     process_end(&process);
     connection_close(&way);

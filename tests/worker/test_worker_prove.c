@@ -31,7 +31,7 @@ static void chain_lease_grant(struct stage *stage, uint64_t steps)
     answer(stage, lease);
 }
 
-static void proof_computed(struct stage *stage)
+static void proof_run_until_computed(struct stage *stage)
 {
     proof_open(stage);
     chain_lease_grant(stage, proof.chain.steps);
@@ -39,9 +39,9 @@ static void proof_computed(struct stage *stage)
     (void)computed(stage, false);
 }
 
-static void proof_uploaded(struct stage *stage)
+static void proof_run_until_uploaded(struct stage *stage)
 {
-    proof_computed(stage);
+    proof_run_until_computed(stage);
     challenged(stage);
     (void)answered(stage);
     answer(stage, (struct gm_message){.type = GM_MESSAGE_OK});
@@ -82,7 +82,7 @@ Test(worker_prove, asks_for_a_challenge_and_ends_when_it_is_judged)
     cr_assert_eq(ask->flops_per_s, 1000);
     stage_close(&stage);
 
-    proof_uploaded(&stage);
+    proof_run_until_uploaded(&stage);
     verdict_reply(&stage, GM_VERDICT_PENDING);
     asks(&stage, GM_MESSAGE_VERDICT_ASK);
     for (int i = 0; i < 100; i++) {
@@ -143,7 +143,7 @@ static void connection_lose(struct stage *stage)
 Test(worker_prove, outlives_a_broker_that_is_started_anew)
 {
     struct stage stage;
-    proof_computed(&stage);
+    proof_run_until_computed(&stage);
     connection_lose(&stage);
     (void)asked_again_after(&stage);
     asks(&stage, GM_MESSAGE_ATTEST);
@@ -152,7 +152,7 @@ Test(worker_prove, outlives_a_broker_that_is_started_anew)
     asks(&stage, GM_MESSAGE_ATTEST);
     stage_close(&stage);
 
-    proof_uploaded(&stage);
+    proof_run_until_uploaded(&stage);
     verdict_reply(&stage, GM_VERDICT_PENDING);
     connection_lose(&stage);
     verdict_request_expect(&stage);
@@ -191,17 +191,17 @@ Test(worker_prove, says_what_the_broker_made_of_it)
     static const enum gm_verdict_state states[] = {GM_VERDICT_REJECTED, GM_VERDICT_VOID};
     struct stage stage;
     for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
-        proof_uploaded(&stage);
+        proof_run_until_uploaded(&stage);
         verdict_reply(&stage, states[i]);
         end_reason_expect(&stage, GM_REFUSED, "the broker does not accept the proof");
         stage_close(&stage);
     }
-    proof_computed(&stage);
+    proof_run_until_computed(&stage);
     refuse(&stage, GM_STALE, 0);
     end_reason_expect(&stage, GM_STALE, "the broker says: because");
     stage_close(&stage);
 
-    proof_uploaded(&stage);
+    proof_run_until_uploaded(&stage);
     verdict_reply(&stage, GM_VERDICT_PENDING);
     stage.now_ms += 400000;
     verdict_reply(&stage, GM_VERDICT_PENDING);
@@ -212,7 +212,7 @@ Test(worker_prove, says_what_the_broker_made_of_it)
 Test(worker_prove, gives_up_a_broker_that_is_gone)
 {
     struct stage stage;
-    proof_computed(&stage);
+    proof_run_until_computed(&stage);
     uint64_t start_ms = stage.now_ms;
     while (stage.did.ask->type == GM_MESSAGE_ATTEST) {
         connection_lose(&stage);
@@ -224,7 +224,7 @@ Test(worker_prove, gives_up_a_broker_that_is_gone)
     end_reason_expect(&stage, GM_PEER, "reset");
     stage_close(&stage);
 
-    proof_computed(&stage);
+    proof_run_until_computed(&stage);
     unreached(&stage);
     asks(&stage, GM_MESSAGE_RELEASE);
     unreached(&stage);
@@ -235,7 +235,7 @@ Test(worker_prove, gives_up_a_broker_that_is_gone)
 Test(worker_prove, gives_the_lease_back_when_its_device_fails)
 {
     struct stage stage;
-    proof_computed(&stage);
+    proof_run_until_computed(&stage);
     challenged(&stage);
     step(&stage, (struct gm_worker_event){.kind = GM_WORKER_ANSWER_SICK,
                                           .number = stage.did.number,
@@ -251,7 +251,7 @@ Test(worker_prove, gives_the_lease_back_when_its_device_fails)
 Test(worker_prove, gives_the_lease_back_when_nobody_waits_any_more)
 {
     struct stage stage;
-    proof_computed(&stage);
+    proof_run_until_computed(&stage);
     plain(&stage, GM_WORKER_SUSPEND);
     asks(&stage, GM_MESSAGE_RELEASE);
     answer(&stage, (struct gm_message){.type = GM_MESSAGE_OK});

@@ -21,7 +21,7 @@ static void numbered_event_send(struct stage *stage, enum gm_worker_event_kind k
 }
 
 /* Tells the worker to yield to the owner's game during its second step, which it abandons. */
-static void game_starts(struct run *run)
+static void worker_yield_to_game(struct run *run)
 {
     event_send(run, GM_WORKER_YIELD);
     cr_assert(run->stage.did.segment.abandon && !run->stage.did.close);
@@ -80,7 +80,7 @@ Test(yield, a_segment_answers_its_audit_and_uploads_from_ram_however_long_that_t
     struct run run;
     run_open(&run, GM_SEGMENT_TRAIN, 50, SOME_PPM, PLENTY);
     step_done(&run, 10);
-    game_starts(&run);
+    worker_yield_to_game(&run);
     cr_assert(gm_worker_yields_after_broker(run.stage.worker), "the commit may draw an audit");
     cr_assert_not(gm_worker_yields_after_audit(run.stage.worker));
     commit_accept(&run);
@@ -107,7 +107,7 @@ Test(yield, a_broker_that_is_away_is_not_called_an_audit)
     struct run run;
     run_open(&run, GM_SEGMENT_TRAIN, 50, SOME_PPM, PLENTY);
     step_done(&run, 10);
-    game_starts(&run);
+    worker_yield_to_game(&run);
     wait_ms(&run, MINUTE_MS - 10000);
     cr_assert(gm_worker_yields_after_broker(run.stage.worker));
     cr_assert_not(gm_worker_yields_after_audit(run.stage.worker));
@@ -162,7 +162,7 @@ Test(yield, a_twin_saves_its_state_and_does_not_wait_for_a_silent_broker)
     commit_accept(&run);
     wait_ms(&run, 10000);
     cr_assert_neq(run.commit_number, 0);
-    game_starts(&run);
+    worker_yield_to_game(&run);
     asks(&run.stage, GM_MESSAGE_ATTEST);
     cr_assert(run.stage.did.close && run.stage.did.saves_state);
     unreached(&run.stage);

@@ -73,7 +73,7 @@ static void matmul_begin(const struct gm_tuning *tuning, struct gm_lowering *l,
     gm_lower_in(l, 1);
 }
 
-static void shape_append(struct gm_lowering *l)
+static void shape_args_append(struct gm_lowering *l)
 {
     const uint64_t m = gm_tensor_rows(l->outputs);
     gm_lower_u32(l, (uint32_t)m);
@@ -91,7 +91,7 @@ void gm_lower_expert_matmul(struct gm_lowering *l)
                  gm_tensor_cols(l->outputs), gm_tensor_rows(l->outputs));
     gm_lower_in(l, 2);
     gm_lower_out(l, 0);
-    shape_append(l);
+    shape_args_append(l);
 }
 
 static enum gm_kernel tiles_kernel(const struct gm_tuning *tuning, const struct gm_node *node)
@@ -118,7 +118,7 @@ bool gm_lower_gpu_experts(const struct gm_tuning *tuning, struct gm_lowering *l)
                  (gm_tensor_cols(l->outputs) + width - 1) / width, experts + m / TILE_ROWS);
     gm_lower_scratch(l, sorted);
     gm_lower_out(l, 0);
-    shape_append(l);
+    shape_args_append(l);
     gm_lower_attr_u32(l, 0);
     return true;
 }
@@ -152,7 +152,7 @@ bool gm_lower_few_rows(const struct gm_tuning *tuning, struct gm_lowering *l)
                  segments);
     gm_lower_scratch(l, totals.part); /* an unread placeholder for the rows sorted by expert */
     gm_lower_scratch(l, totals.part);
-    shape_append(l);
+    shape_args_append(l);
     gm_lower_u32(l, 0);
     gm_lower_gpu_totals(l, &totals, 0, segments);
     return true;

@@ -53,7 +53,7 @@ static uint64_t tile_count(const struct gm_lower_gpu_cores *p, const struct tile
     return ceil_div(p->m, tile->rows) * ceil_div(p->n, tile->cols);
 }
 
-static bool is_allowed(const struct tile *tile, const struct gm_tuning *tuning)
+static bool is_tile_allowed(const struct tile *tile, const struct gm_tuning *tuning)
 {
     if (tile->kernel == GM_KERNEL_tensor_matmul_warpgroups)
         return tuning->warpgroups != GM_WARPGROUPS_NEVER;
@@ -71,7 +71,7 @@ static struct choice tile_choose(const struct gm_lower_gpu_cores *p, const struc
         const struct tile *tile = &TILES[i];
         const double cost = gm_lower_gpu_tiles_cost(tile->rows * tile->cols, tile->rate,
                                                     tile_count(p, tile) * count, terms, units);
-        if (is_allowed(tile, tuning) && (best.cost < 0 || cost < best.cost))
+        if (is_tile_allowed(tile, tuning) && (best.cost < 0 || cost < best.cost))
             best = (struct choice){tile, cost};
     }
     return best;
@@ -161,8 +161,8 @@ static uint64_t split_k_parts(const struct gm_lower_gpu_cores *p, const struct g
     return split < tile_choose(p, tuning, 1, p->k).cost ? parts : 0;
 }
 
-static void lower_split(struct gm_lowering *l, const struct gm_tuning *tuning,
-                        const struct gm_lower_gpu_cores *p, uint64_t parts)
+static void lower_split_k_matmul(struct gm_lowering *l, const struct gm_tuning *tuning,
+                                 const struct gm_lower_gpu_cores *p, uint64_t parts)
 {
     const uint64_t segments = gm_lower_segments(p->k);
     const struct gm_lower_gpu_totals totals = {.part = gm_lower_scratch_new(l, parts * p->m * p->n),
@@ -209,8 +209,8 @@ bool gm_lower_gpu_takes_whole(const struct gm_tuning *tuning, const struct gm_no
 }
 
 /* Passes 16-bit or quantized weights to the tensor cores as bf16, without widening them to f32. */
-static void lower_weights(struct gm_lowering *l, const struct gm_tuning *tuning,
-                          struct gm_lower_gpu_cores *on)
+static void lower_weights_to_bf16(struct gm_lowering *l, const struct gm_tuning *tuning,
+                                  struct gm_lower_gpu_cores *on)
 {
     const uint32_t format = gm_lower_weights_format(l->inputs[1]->dtype);
     const uint64_t rows = gm_tensor_rows(l->inputs[1]), cols = gm_tensor_cols(l->inputs[1]);
@@ -262,13 +262,13 @@ bool gm_lower_gpu_tensor_matmul(const struct gm_tuning *tuning, struct gm_loweri
                                     .bias = p.has_bias};
     const bool narrow = l->widened;
     if (narrow)
-        lower_weights(l, tuning, &on);
+        lower_weights_to_bf16(l, tuning, &on);
     on.a = operand_pack(l, &on, 0, p.m, along_a, on.turned_a);
     if (!narrow)
         on.b = operand_pack(l, &on, 1, p.n, along_b, on.turned_b);
     const uint64_t parts = split_k_parts(&on, tuning);
     if (parts > 0)
-        lower_split(l, tuning, &on, parts);
+        lower_split_k_matmul(l, tuning, &on, parts);
     else
         gm_lower_gpu_cores(l, tuning, &on, 0);
     return true;

@@ -19,7 +19,7 @@ static uint64_t ceil_div(uint64_t a, uint64_t b)
     return (a + b - 1) / b;
 }
 
-uint64_t gm_lower_int8_words(uint64_t lines, uint64_t terms)
+uint64_t gm_lower_int8_operand_words(uint64_t lines, uint64_t terms)
 {
     const uint64_t blocks = ceil_div(terms, GM_INT8_BLOCK);
     return gm_int8_scales_at(lines, blocks, blocks);
@@ -71,7 +71,7 @@ uint64_t gm_lower_int8_left_quantize(const struct gm_tuning *tuning, struct gm_l
 {
     const uint64_t rows = gm_tensor_rows(l->inputs[0]);
     const uint64_t at =
-        gm_lower_scratch_new(l, gm_lower_int8_words(rows, gm_tensor_cols(l->inputs[0])));
+        gm_lower_scratch_new(l, gm_lower_int8_operand_words(rows, gm_tensor_cols(l->inputs[0])));
     quantize_lower(tuning, l, 0, 0, rows, at);
     return at;
 }
@@ -109,13 +109,13 @@ bool gm_lower_int8(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     const struct gm_lower_product p = gm_lower_product(l);
     const uint64_t panels = ceil_div(p.n, SLICE_COLUMNS);
-    const uint64_t slices =
-        ceil_div(panels, gm_lower_gpu_at_once(tuning, panels,
-                                              gm_lower_int8_words(SLICE_COLUMNS, p.k), SLICES_MAX));
+    const uint64_t slices = ceil_div(
+        panels, gm_lower_gpu_at_once(tuning, panels,
+                                     gm_lower_int8_operand_words(SLICE_COLUMNS, p.k), SLICES_MAX));
     const uint64_t width = gm_u64_min(ceil_div(panels, slices) * SLICE_COLUMNS, p.n);
     uint64_t codes[2];
     codes[0] = gm_lower_int8_left_quantize(tuning, l);
-    codes[1] = gm_lower_scratch_new(l, gm_lower_int8_words(width, p.k));
+    codes[1] = gm_lower_scratch_new(l, gm_lower_int8_operand_words(width, p.k));
     for (uint64_t first = 0; first < p.n; first += width) {
         const uint64_t count = gm_u64_min(width, p.n - first);
         quantize_lower(tuning, l, 1, first, count, codes[1]);

@@ -9,7 +9,7 @@
 bool gm_lower_int8(const struct gm_tuning *tuning, struct gm_lowering *l);
 /* Returns the size in 32-bit words of a quantized operand with its scales. The operand has `lines`
    rows or columns, each of `terms` elements along K. */
-uint64_t gm_lower_int8_words(uint64_t lines, uint64_t terms);
+uint64_t gm_lower_int8_operand_words(uint64_t lines, uint64_t terms);
 /* Adds a launch that quantizes input 0, and returns the result's offset in scratch memory. */
 uint64_t gm_lower_int8_left_quantize(const struct gm_tuning *tuning, struct gm_lowering *l);
 

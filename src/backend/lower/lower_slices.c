@@ -57,7 +57,7 @@ static void args_move_to_scratch(struct gm_lowered *product, const uint64_t at[V
 
 /* Drops the launch that packs A in bf16 for tensor cores, since the previous slice, of the same
    shape, has left the packed copy in the same place. */
-static void reuse_a(struct gm_lowered *product)
+static void repeated_a_packing_drop(struct gm_lowered *product)
 {
     struct gm_launch *launches = product->launches;
     if (launches[0].kernel == GM_KERNEL_tensor_operand && launches[0].args[0].kind == GM_ARG_INPUT)
@@ -106,7 +106,7 @@ void gm_lower_slice(const struct gm_tuning *tuning, const struct gm_node *node,
     gm_lower_tuned(tuning, &product, own, &out[1]);
     args_move_to_scratch(&out[1], at, out[0].scratch_bytes);
     if (first > 0 && count == width)
-        reuse_a(&out[1]);
+        repeated_a_packing_drop(&out[1]);
 
     l.out = &out[2];
     gm_lower_launch(&l, GM_KERNEL_copy_cols, count, m);

@@ -44,7 +44,7 @@ static gm_value node_add(struct draft *d, enum gm_op op, uint32_t input_count,
 }
 
 /* Normalizes x, and applies a linear layer with `cols` outputs. Both get new weights. */
-static gm_value linear(struct draft *d, enum gm_op norm, gm_value x, uint64_t cols)
+static gm_value norm_and_linear_add(struct draft *d, enum gm_op norm, gm_value x, uint64_t cols)
 {
     const uint64_t eps = gm_attr_from_f32(1e-5f), plain[3] = {0};
     gm_value norm_w = weight_add(d, 0, WIDTH);
@@ -64,7 +64,7 @@ static gm_value residual_add(struct draft *d, gm_value x, gm_value y)
     return node_add(d, GM_OP_ADD, 2, (gm_value[]){x, y}, NULL);
 }
 
-static gm_value attention(struct draft *d, const gm_value qkv[3])
+static gm_value attention_node_add(struct draft *d, const gm_value qkv[3])
 {
     /* The attributes are the heads, the key heads, whether it is causal, and the scale. */
     const uint64_t attrs[4] = {1, 1, 1, gm_attr_from_f32(0.125f)};
@@ -74,11 +74,11 @@ static gm_value attention(struct draft *d, const gm_value qkv[3])
 /* Adds attention whose Q, K and V are column slices of one matmul, as in GPT-2. */
 static gm_value attention_of_columns(struct draft *d, gm_value x)
 {
-    gm_value all = linear(d, GM_OP_LAYERNORM, x, 3 * WIDTH);
+    gm_value all = norm_and_linear_add(d, GM_OP_LAYERNORM, x, 3 * WIDTH);
     gm_value qkv[3];
     for (uint64_t i = 0; i < 3; i++)
         qkv[i] = node_add(d, GM_OP_SLICE_COLS, 1, &all, (uint64_t[]){i * WIDTH, WIDTH});
-    return attention(d, qkv);
+    return attention_node_add(d, qkv);
 }
 
 /* Adds attention with rotary embeddings (RoPE) on the queries and keys, as in Llama. */
@@ -88,17 +88,17 @@ static gm_value attention_with_rope(struct draft *d, gm_value x)
     gm_value cos = node_add(d, GM_OP_ROPE_TABLE, 0, NULL, table);
     gm_value qkv[3];
     for (int i = 0; i < 3; i++) {
-        qkv[i] = linear(d, GM_OP_RMSNORM, x, WIDTH);
+        qkv[i] = norm_and_linear_add(d, GM_OP_RMSNORM, x, WIDTH);
         if (i < 2)
             qkv[i] = node_add(d, GM_OP_ROPE, 3, (gm_value[]){qkv[i], cos, cos + 1}, attrs);
     }
-    return attention(d, qkv);
+    return attention_node_add(d, qkv);
 }
 
 static gm_value gated_product(struct draft *d, gm_value x, enum gm_op one, enum gm_op other)
 {
-    gm_value a = linear(d, GM_OP_LAYERNORM, x, WIDTH);
-    gm_value b = linear(d, GM_OP_RMSNORM, x, WIDTH);
+    gm_value a = norm_and_linear_add(d, GM_OP_LAYERNORM, x, WIDTH);
+    gm_value b = norm_and_linear_add(d, GM_OP_RMSNORM, x, WIDTH);
     a = node_add(d, one, 1, &a, NULL);
     b = node_add(d, other, 1, &b, NULL);
     return node_add(d, GM_OP_MUL, 2, (gm_value[]){a, b}, NULL);
@@ -120,7 +120,7 @@ static enum gm_status program_build(struct gm_program **out, struct gm_error *er
     x = residual_add(&d, x, attention_with_rope(&d, x));
     x = residual_add(&d, x, gated_product(&d, x, GM_OP_RELU, GM_OP_GELU));
     x = residual_add(&d, x, gated_product(&d, x, GM_OP_SILU, GM_OP_GELU_TANH));
-    gm_value logits = linear(&d, GM_OP_LAYERNORM, x, VOCAB);
+    gm_value logits = norm_and_linear_add(&d, GM_OP_LAYERNORM, x, VOCAB);
     gm_value loss = node_add(&d, GM_OP_CROSS_ENTROPY, 2, (gm_value[]){logits, to}, NULL);
     gm_autodiff(d.builder, loss, d.weight_count, d.weights, gradients);
     for (uint32_t i = 0; i < d.weight_count; i++) {
@@ -213,7 +213,7 @@ static enum gm_status trial_run(struct trial *t, enum gm_profile profile, struct
 
 /* ---- comparing the gradients ---- */
 
-static uint32_t count_wrong(const struct trial *t)
+static uint32_t wrong_gradient_count(const struct trial *t)
 {
     const float *want = t->gradients[GM_PROFILE_EXACT];
     const float *got = t->gradients[GM_PROFILE_FAST];
@@ -238,7 +238,7 @@ enum gm_status gm_selftest_fast_apply(struct gm_device *device, struct gm_error 
     enum gm_status status = trial_make(&t, &fault);
     for (int p = 0; status == GM_OK && p < GM_PROFILE_COUNT; p++)
         status = trial_run(&t, (enum gm_profile)p, &fault);
-    const uint32_t wrong = status == GM_OK ? count_wrong(&t) : 0;
+    const uint32_t wrong = status == GM_OK ? wrong_gradient_count(&t) : 0;
     const uint32_t count = status == GM_OK ? t.program->output_count : 0;
     trial_fini(&t);
     if (status == GM_UNAVAILABLE)

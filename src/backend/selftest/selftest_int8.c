@@ -24,13 +24,13 @@ static gm_value matmul_add(struct gm_trial *t, gm_value x, gm_value w)
 }
 
 /* Adds a matmul of uneven sizes with a bias. A few of its quantization blocks get a NaN scale. */
-static void ragged_add(struct gm_trial *t)
+static void ragged_matmul_add(struct gm_trial *t)
 {
     const uint64_t turned[3] = {0, 1, 0}, n = 67;
     gm_value in[3];
-    in[0] = gm_trial_input(t, 2, (uint64_t[]){37, 130}, 40, GM_TRIAL_ORDINARY);
+    in[0] = gm_trial_input_add(t, 2, (uint64_t[]){37, 130}, 40, GM_TRIAL_ORDINARY);
     in[1] = matrix_input_add(t, GM_DTYPE_BF16, n, 130);
-    in[2] = gm_trial_input(t, 1, &n, 0, GM_TRIAL_ORDINARY);
+    in[2] = gm_trial_input_add(t, 1, &n, 0, GM_TRIAL_ORDINARY);
     gm_trial_outputs_add(t, gm_builder_node(t->builder, GM_OP_MATMUL, 3, in, turned, 0, NULL), 1);
 }
 
@@ -60,7 +60,7 @@ static void fusable_ops_add(struct gm_trial *t)
 static void norms_add(struct gm_trial *t)
 {
     const uint64_t n = 140, eps = gm_attr_from_f32(1e-5f);
-    const gm_value w = gm_trial_input(t, 1, &n, 0, GM_TRIAL_MODERATE);
+    const gm_value w = gm_trial_input_add(t, 1, &n, 0, GM_TRIAL_MODERATE);
     gm_value x = matrix_input_add(t, GM_DTYPE_F32, 9, n), y = GM_VALUE_NONE;
     for (int i = 0; i < 2; i++) {
         y = gm_builder_node(t->builder, GM_OP_RMSNORM, 2, (gm_value[]){x, w}, &eps, 0, NULL);
@@ -96,7 +96,7 @@ static void large_tiles_add(struct gm_trial *t, uint64_t units)
 static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
 {
     if (index == CASE_RAGGED)
-        ragged_add(t);
+        ragged_matmul_add(t);
     else if (index == CASE_EXPERTS)
         gm_trial_experts_add(t);
     else if (index == CASE_NEIGHBOURS)

@@ -44,7 +44,8 @@ static void expect(const struct run *run, bool holds, const char *name)
 
 /* Runs a program that copies the input twice, so that the first copy is an intermediate tensor in
    the arena, like those that a real task hashes. */
-static enum gm_status copies_run(struct run *run, struct gm_tensor_desc desc, struct gm_error *err)
+static enum gm_status copy_program_run(struct run *run, struct gm_tensor_desc desc,
+                                       struct gm_error *err)
 {
     struct gm_device *device = run->device;
     const uint64_t size_bytes = gm_tensor_size_bytes(&desc);
@@ -93,7 +94,7 @@ static enum gm_status sample_check(struct run *run, const struct sample *sample,
     uint64_t count;
     GM_TRY(gm_tensor_layout(&desc, &layout, err));
     expect(run, root_is_right(sample, gm_tensor_root(&layout, run->words)), "hashing on the host");
-    GM_TRY(copies_run(run, desc, err));
+    GM_TRY(copy_program_run(run, desc, err));
     const struct gm_record *records = gm_exec_records(run->exec, &count);
     for (uint64_t i = 0; i < count; i++)
         expect(run, root_is_right(sample, records[i].root), "hashing");

@@ -15,7 +15,7 @@ struct matmul {
     uint64_t batch; /* 0: as many as the device has compute units */
     uint64_t m, n, k;
     bool trans_a, trans_b, bias;
-    uint32_t odd; /* about one element in `odd` is an edge case, as in gm_trial_input */
+    uint32_t odd; /* about one element in `odd` is an edge case, as in gm_trial_input_add */
 };
 
 static const struct matmul MATMULS[] = {
@@ -96,10 +96,10 @@ static void matmul_add(struct gm_trial *t, const struct matmul *p, uint64_t unit
     const uint64_t attrs[3] = {p->trans_a, p->trans_b, batch > 1};
     const uint32_t flat = batch == 1; /* 1 if the batch dimension is left out */
     gm_value in[3];
-    in[0] = gm_trial_input(t, 3 - flat, a + flat, p->odd, GM_TRIAL_ORDINARY);
-    in[1] = gm_trial_input(t, 3 - flat, b + flat, p->odd, GM_TRIAL_ORDINARY);
+    in[0] = gm_trial_input_add(t, 3 - flat, a + flat, p->odd, GM_TRIAL_ORDINARY);
+    in[1] = gm_trial_input_add(t, 3 - flat, b + flat, p->odd, GM_TRIAL_ORDINARY);
     if (p->bias)
-        in[2] = gm_trial_input(t, 1, &p->n, p->odd, GM_TRIAL_ORDINARY);
+        in[2] = gm_trial_input_add(t, 1, &p->n, p->odd, GM_TRIAL_ORDINARY);
     gm_trial_outputs_add(
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2 + p->bias, in, attrs, 0, NULL), 1);
 }
@@ -109,8 +109,8 @@ static void matmul_add(struct gm_trial *t, const struct matmul *p, uint64_t unit
 static void fusable_ops_add(struct gm_trial *t)
 {
     const uint64_t wide[2] = {38, 64}, narrow[2] = {64, 38}, square[2] = {38, 38};
-    const gm_value x = gm_trial_input(t, 2, square, 0, GM_TRIAL_MODERATE);
-    const gm_value addend = gm_trial_input(t, 2, wide, 0, GM_TRIAL_MODERATE);
+    const gm_value x = gm_trial_input_add(t, 2, square, 0, GM_TRIAL_MODERATE);
+    const gm_value addend = gm_trial_input_add(t, 2, wide, 0, GM_TRIAL_MODERATE);
     const gm_value up =
         gm_trial_typed_input(t, gm_tensor_desc_make(GM_DTYPE_BF16, 2, wide), 0, GM_TRIAL_MODERATE);
     const gm_value down =
@@ -132,11 +132,11 @@ static void norms_add(struct gm_trial *t)
 {
     const uint64_t tall[2] = {100, 8}, flat[2] = {8, 100}, turned[3] = {1, 0, 0};
     const uint64_t eps = gm_attr_from_f32(1e-5f);
-    const gm_value left = gm_trial_input(t, 2, tall, 0, GM_TRIAL_MODERATE);
-    const gm_value x =
-        gm_trial_binary_op(t, GM_OP_MATMUL, left, gm_trial_input(t, 2, flat, 0, GM_TRIAL_MODERATE));
-    const gm_value w = gm_trial_input(t, 1, flat + 1, 0, GM_TRIAL_MODERATE);
-    const gm_value forward[3] = {x, w, gm_trial_input(t, 1, flat + 1, 0, GM_TRIAL_MODERATE)};
+    const gm_value left = gm_trial_input_add(t, 2, tall, 0, GM_TRIAL_MODERATE);
+    const gm_value x = gm_trial_binary_op(t, GM_OP_MATMUL, left,
+                                          gm_trial_input_add(t, 2, flat, 0, GM_TRIAL_MODERATE));
+    const gm_value w = gm_trial_input_add(t, 1, flat + 1, 0, GM_TRIAL_MODERATE);
+    const gm_value forward[3] = {x, w, gm_trial_input_add(t, 1, flat + 1, 0, GM_TRIAL_MODERATE)};
     const gm_value y = gm_builder_node(t->builder, GM_OP_LAYERNORM, 3, forward, &eps, 0, NULL);
     const gm_value back[5] = {x, w, y + 1, y + 2, y};
     const gm_value dx = gm_builder_node(t->builder, GM_OP_LAYERNORM_GRAD_X, 5, back, NULL, 0, NULL);
@@ -153,9 +153,9 @@ static void norms_add(struct gm_trial *t)
 static void rope_add(struct gm_trial *t)
 {
     const uint64_t angles[2] = {5, 8}, attrs[2] = {16, 0}, turned[3] = {0, 1, 0};
-    const gm_value x = gm_trial_input(t, 3, (uint64_t[]){2, 5, 48}, 0, GM_TRIAL_MODERATE);
-    const gm_value cosines = gm_trial_input(t, 2, angles, 0, GM_TRIAL_MODERATE);
-    const gm_value in[3] = {x, cosines, gm_trial_input(t, 2, angles, 0, GM_TRIAL_MODERATE)};
+    const gm_value x = gm_trial_input_add(t, 3, (uint64_t[]){2, 5, 48}, 0, GM_TRIAL_MODERATE);
+    const gm_value cosines = gm_trial_input_add(t, 2, angles, 0, GM_TRIAL_MODERATE);
+    const gm_value in[3] = {x, cosines, gm_trial_input_add(t, 2, angles, 0, GM_TRIAL_MODERATE)};
     const gm_value y = gm_builder_node(t->builder, GM_OP_ROPE, 3, in, attrs, 0, NULL);
     gm_trial_outputs_add(
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){y, y}, turned, 0, NULL), 1);
@@ -169,7 +169,7 @@ static void nf4_add(struct gm_trial *t)
     const struct gm_tensor_desc desc = gm_tensor_desc_make(GM_DTYPE_NF4, 2, (uint64_t[]){38, 64});
     const gm_value w = gm_trial_typed_input(t, desc, 0, GM_TRIAL_MODERATE);
     const gm_value y = gm_trial_binary_op(
-        t, GM_OP_MATMUL, gm_trial_input(t, 2, (uint64_t[]){66, 38}, 0, GM_TRIAL_MODERATE), w);
+        t, GM_OP_MATMUL, gm_trial_input_add(t, 2, (uint64_t[]){66, 38}, 0, GM_TRIAL_MODERATE), w);
     gm_trial_outputs_add(
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){y, w}, turned, 0, NULL), 1);
 }
@@ -178,7 +178,8 @@ static void nf4_add(struct gm_trial *t)
 static void attention_copy_add(struct gm_trial *t, uint64_t head_dim)
 {
     const uint64_t attrs[4] = {1, 1, 1, gm_attr_from_f32(0.125f)}, turned[3] = {0, 1, 0};
-    const gm_value x = gm_trial_input(t, 3, (uint64_t[]){1, 20, head_dim}, 0, GM_TRIAL_MODERATE);
+    const gm_value x =
+        gm_trial_input_add(t, 3, (uint64_t[]){1, 20, head_dim}, 0, GM_TRIAL_MODERATE);
     const gm_value o =
         gm_builder_node(t->builder, GM_OP_ATTENTION, 3, (gm_value[]){x, x, x}, attrs, 0, NULL);
     gm_trial_outputs_add(
@@ -190,21 +191,24 @@ static void attention_copy_add(struct gm_trial *t, uint64_t head_dim)
    addition, by an elementwise kernel, and at the end of the run. */
 static void large_tiles_add(struct gm_trial *t, uint64_t units)
 {
-    const gm_value tall = gm_trial_input(t, 2, (uint64_t[]){100 * units, 8}, 0, GM_TRIAL_MODERATE);
-    const gm_value wide = gm_trial_input(t, 2, (uint64_t[]){8, 128}, 0, GM_TRIAL_MODERATE);
-    const gm_value narrow = gm_trial_input(t, 2, (uint64_t[]){128, 8}, 0, GM_TRIAL_MODERATE);
+    const gm_value tall =
+        gm_trial_input_add(t, 2, (uint64_t[]){100 * units, 8}, 0, GM_TRIAL_MODERATE);
+    const gm_value wide = gm_trial_input_add(t, 2, (uint64_t[]){8, 128}, 0, GM_TRIAL_MODERATE);
+    const gm_value narrow = gm_trial_input_add(t, 2, (uint64_t[]){128, 8}, 0, GM_TRIAL_MODERATE);
     gm_trial_outputs_add(t,
                          gm_trial_binary_op(t, GM_OP_MATMUL,
                                             gm_trial_binary_op(t, GM_OP_MATMUL, tall, wide),
                                             narrow),
                          1);
-    const gm_value ragged = gm_trial_binary_op(
-        t, GM_OP_MATMUL, tall, gm_trial_input(t, 2, (uint64_t[]){8, 100}, 0, GM_TRIAL_MODERATE));
+    const gm_value ragged =
+        gm_trial_binary_op(t, GM_OP_MATMUL, tall,
+                           gm_trial_input_add(t, 2, (uint64_t[]){8, 100}, 0, GM_TRIAL_MODERATE));
     gm_trial_outputs_add(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &ragged, NULL, 0, NULL),
                          1);
     const gm_value term = gm_trial_binary_op(t, GM_OP_MATMUL, tall, wide);
-    const gm_value other = gm_trial_binary_op(
-        t, GM_OP_MATMUL, tall, gm_trial_input(t, 2, (uint64_t[]){8, 128}, 0, GM_TRIAL_MODERATE));
+    const gm_value other =
+        gm_trial_binary_op(t, GM_OP_MATMUL, tall,
+                           gm_trial_input_add(t, 2, (uint64_t[]){8, 128}, 0, GM_TRIAL_MODERATE));
     const gm_value sum = gm_trial_binary_op(t, GM_OP_ADD, term, other);
     gm_trial_outputs_add(
         t, gm_trial_binary_op(t, GM_OP_MATMUL, gm_trial_binary_op(t, GM_OP_MUL, sum, term), narrow),
@@ -227,11 +231,11 @@ static void attention_add(struct gm_trial *t, const struct attention *a)
     /* The operands are q, k, v, the forward outputs o, m and l, the gradient of o, and each query's
        first visible key. */
     gm_value in[8];
-    in[0] = gm_trial_input(t, 3, wide, 0, GM_TRIAL_MODERATE);
-    in[1] = gm_trial_input(t, 3, narrow, 0, GM_TRIAL_MODERATE);
-    in[2] = gm_trial_input(t, 3, narrow, 0, GM_TRIAL_MODERATE);
+    in[0] = gm_trial_input_add(t, 3, wide, 0, GM_TRIAL_MODERATE);
+    in[1] = gm_trial_input_add(t, 3, narrow, 0, GM_TRIAL_MODERATE);
+    in[2] = gm_trial_input_add(t, 3, narrow, 0, GM_TRIAL_MODERATE);
     t->values[t->count - 1].infinite = a->infinite;
-    in[6] = gm_trial_input(t, 3, wide, 0, GM_TRIAL_MODERATE);
+    in[6] = gm_trial_input_add(t, 3, wide, 0, GM_TRIAL_MODERATE);
     if (a->first)
         in[3] = in[7] = u32_input_add(t, a->t_count);
     in[3] = gm_builder_node(t->builder, GM_OP_ATTENTION, 3 + a->first, in, attrs, 0, NULL);
@@ -269,10 +273,10 @@ static void convolution_add(struct gm_trial *t, const struct convolution *c)
     const uint64_t y[4] = {IMAGES, RESULTS, places, places};
     const uint64_t attrs[6] = {c->stride, c->stride, 1, 1, c->side, c->side};
     const uint64_t attrs_w[6] = {c->stride, c->stride, 1, 1, WINDOW, WINDOW};
-    const gm_value image = gm_trial_input(t, 4, x, 0, GM_TRIAL_MODERATE);
-    const gm_value weights = gm_trial_input(t, 4, w, 0, GM_TRIAL_MODERATE);
+    const gm_value image = gm_trial_input_add(t, 4, x, 0, GM_TRIAL_MODERATE);
+    const gm_value weights = gm_trial_input_add(t, 4, w, 0, GM_TRIAL_MODERATE);
     t->values[t->count - 1].infinite = c->infinite;
-    const gm_value dy = gm_trial_input(t, 4, y, 0, GM_TRIAL_MODERATE);
+    const gm_value dy = gm_trial_input_add(t, 4, y, 0, GM_TRIAL_MODERATE);
     const gm_value forward[2] = {image, weights}, back[2] = {weights, dy}, of_w[2] = {image, dy};
     gm_trial_outputs_add(t, gm_builder_node(t->builder, GM_OP_CONV2D, 2, forward, attrs, 0, NULL),
                          1);
@@ -332,7 +336,7 @@ static enum gm_status tensor_cores_check(struct gm_trial *t, enum gm_warpgroups 
 
 /* Tests the warpgroup (wgmma) kernels. If they fail, the device still uses its tensor cores through
    the other kernels, and only loses some speed. */
-static enum gm_status warpgroups_try(struct gm_trial *t, struct gm_error *err)
+static enum gm_status wgmma_kernels_test(struct gm_trial *t, struct gm_error *err)
 {
     const enum gm_status status = tensor_cores_check(t, GM_WARPGROUPS_ALWAYS, err);
     t->device->warpgroups = status == GM_OK ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER;
@@ -348,7 +352,7 @@ static enum gm_status trial_compare(struct gm_trial *t, struct gm_error *err)
     const bool has_warpgroups = t->device->warpgroups != GM_WARPGROUPS_NEVER;
     GM_TRY(gm_trial_begin(t, err));
     GM_TRY(tensor_cores_check(t, GM_WARPGROUPS_NEVER, err));
-    return has_warpgroups ? warpgroups_try(t, err) : GM_OK;
+    return has_warpgroups ? wgmma_kernels_test(t, err) : GM_OK;
 }
 
 enum gm_status gm_selftest_tensor_apply(struct gm_device *device, struct gm_error *err)

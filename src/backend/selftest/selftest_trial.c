@@ -26,8 +26,8 @@ gm_value gm_trial_typed_input(struct gm_trial *t, struct gm_tensor_desc desc, ui
     return gm_builder_input(t->builder, GM_SOURCE_FROZEN, name, desc);
 }
 
-gm_value gm_trial_input(struct gm_trial *t, uint32_t rank, const uint64_t *dims, uint32_t odd,
-                        uint32_t top)
+gm_value gm_trial_input_add(struct gm_trial *t, uint32_t rank, const uint64_t *dims, uint32_t odd,
+                            uint32_t top)
 {
     return gm_trial_typed_input(t, gm_tensor_desc_make(GM_DTYPE_F32, rank, dims), odd, top);
 }
@@ -54,7 +54,7 @@ void gm_trial_experts_add(struct gm_trial *t)
     const struct gm_tensor_desc desc =
         gm_tensor_desc_make(GM_DTYPE_NF4, 2, (uint64_t[]){experts * 38, 64});
     gm_value in[3];
-    in[0] = gm_trial_input(t, 2, (uint64_t[]){chosen[0], 64}, 0, GM_TRIAL_MODERATE);
+    in[0] = gm_trial_input_add(t, 2, (uint64_t[]){chosen[0], 64}, 0, GM_TRIAL_MODERATE);
     in[1] = gm_trial_typed_input(t, desc, 0, GM_TRIAL_MODERATE);
     in[2] = gm_builder_node(t->builder, GM_OP_IOTA, 0, NULL, &experts, 2, chosen);
     in[0] =
@@ -223,7 +223,8 @@ static enum gm_status trial_run(struct gm_trial *t, char *out, struct gm_error *
 
 /* Records in `out` which output and element hold word `word` of the concatenated results. Words
    after the last output belong to the hash of the trace. */
-static void output_name(const struct gm_trial *t, uint64_t word, struct gm_selftest_difference *out)
+static void differing_output_locate(const struct gm_trial *t, uint64_t word,
+                                    struct gm_selftest_difference *out)
 {
     const struct gm_program *program = t->program;
     uint32_t j = 0, n = 0;
@@ -253,7 +254,7 @@ static enum gm_status difference_find(struct gm_trial *t, struct gm_selftest_dif
         out->bit_count += (uint64_t)__builtin_popcount(got ^ want);
         if (got == want || out->differing_count++ > 0)
             continue;
-        output_name(t, i, out);
+        differing_output_locate(t, i, out);
         out->got = got;
         out->want = want;
     }

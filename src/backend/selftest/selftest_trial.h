@@ -50,8 +50,8 @@ extern const struct gm_trial_cases gm_trial_tensor_cases, gm_trial_int8_cases;
    below 2^(top - 127), and at least 2^-16 of that. Weights of other types than f32 are below 2. */
 gm_value gm_trial_typed_input(struct gm_trial *t, struct gm_tensor_desc desc, uint32_t odd,
                               uint32_t top);
-gm_value gm_trial_input(struct gm_trial *t, uint32_t rank, const uint64_t *dims, uint32_t odd,
-                        uint32_t top);
+gm_value gm_trial_input_add(struct gm_trial *t, uint32_t rank, const uint64_t *dims, uint32_t odd,
+                            uint32_t top);
 /* Adds a binary operation on a and b. If it is a matmul, neither operand is transposed. */
 gm_value gm_trial_binary_op(struct gm_trial *t, enum gm_op op, gm_value a, gm_value b);
 void gm_trial_outputs_add(struct gm_trial *t, gm_value first, uint32_t count);

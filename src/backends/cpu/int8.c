@@ -113,7 +113,8 @@ static bool is_last_pass(const struct job *job)
 
 /* Ends a segment of K for `count` accumulators of one row, by adding the earlier segments' totals
    to them. After the last segment, it also adds the bias and the addend. */
-static void segment_end(const struct job *job, float *chains, size_t row, size_t col, size_t count)
+static void segment_totals_add(const struct job *job, float *chains, size_t row, size_t col,
+                               size_t count)
 {
     static const float zeros[LINES];
     const struct gm_gemm *gemm = job->gemm;
@@ -158,7 +159,7 @@ static void tile_run(const struct job *job, size_t row, size_t col, uint8_t *b_a
                                block_is_half_padding(job, block), chains);
     for (size_t i = 0; i < rows; i++) {
         if (ends)
-            segment_end(job, chains[i], row + i, col, cols);
+            segment_totals_add(job, chains[i], row + i, col, cols);
         row_copy(c + i * gemm->c_row_stride, chains[i], cols);
     }
 }
@@ -191,7 +192,7 @@ static void item_run(void *ctx, size_t index, size_t thread_index)
 
 /* Chooses the size of the work items. Splitting the columns costs next to nothing, but every split
    of the rows means that B is quantized once more. */
-static void items_choose(struct job *job, size_t thread_count)
+static void work_item_size_choose(struct job *job, size_t thread_count)
 {
     const size_t wanted = thread_count == 1 ? 1 : ITEMS_PER_THREAD * thread_count;
     const size_t panels = gm_size_divide_up(job->gemm->n, LINES);
@@ -227,7 +228,7 @@ void gm_int8_run(const struct gm_int8_kernels *kernels, const struct gm_gemm_lev
     const size_t threads = gm_pool_thread_count(pool);
     job.b_area = job.a_area + a_area_bytes(kernels, gemm->m, job.blocks);
     job.totals = (void *)(job.b_area + threads * b_area_bytes(kernels, job.blocks));
-    items_choose(&job, threads);
+    work_item_size_choose(&job, threads);
     const size_t items =
         gm_size_divide_up(gemm->m, job.item_rows) * gm_size_divide_up(gemm->n, job.item_columns);
     for (; job.block_first < job.blocks; job.block_first += PASS_BLOCKS) {

@@ -23,7 +23,7 @@ static GM_INLINE void hadamard_stages_run(float (*x)[LINES], uint32_t first, con
         GM_UNROLL
         for (uint32_t i = 0; i < count; i++)
             v[i] = stride == 1 ? gm_int8_sign_flip(x[i][line], first + i) : x[i * stride][line];
-        gm_int8_transform(v, count, 1);
+        gm_int8_hadamard(v, count, 1);
         GM_UNROLL
         for (uint32_t i = 0; i < count; i++) {
             x[i * stride][line] = v[i];
@@ -111,8 +111,8 @@ static GM_INLINE void tile_multiply(const struct gm_int8_panel *a, size_t row, c
 
 /* The integer sums are stored to memory before scaling, because gcc would otherwise extract them
    from the registers lane by lane. */
-static void multiply(const struct gm_int8_panel *a, const struct gm_int8_panel *b, bool half,
-                     float chains[LINES][LINES])
+static void panels_multiply(const struct gm_int8_panel *a, const struct gm_int8_panel *b, bool half,
+                            float chains[LINES][LINES])
 {
     /* Six does not divide 32, so the last eight rows use tiles of four. */
     enum { WHOLE = GM_DOT_ROWS == 6 ? 24 : LINES };
@@ -135,12 +135,13 @@ static void multiply(const struct gm_int8_panel *a, const struct gm_int8_panel *
     }
 }
 
-static void add(float *y, const float *x, size_t count)
+static void floats_add(float *y, const float *x, size_t count)
 {
     GM_INDEPENDENT
     for (size_t i = 0; i < count; i++)
         y[i] = gm_f32_canonical(x[i] + y[i]);
 }
 
-const struct gm_int8_kernels GM_LEVEL(gm_int8_kernels) = {
-    sizeof(struct gm_int8_panel) + WORDS * LINES * sizeof(uint32_t), quantize, multiply, add};
+const struct gm_int8_kernels GM_LEVEL(gm_int8_kernels) = {sizeof(struct gm_int8_panel) +
+                                                              WORDS * LINES * sizeof(uint32_t),
+                                                          quantize, panels_multiply, floats_add};

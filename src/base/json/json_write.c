@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static void put(struct gm_buf *out, const char *text)
+static void raw_text_append(struct gm_buf *out, const char *text)
 {
     gm_buf_append(out, text, strlen(text));
 }
@@ -39,10 +39,10 @@ static size_t unescaped_prefix_bytes(const unsigned char *at)
     return count;
 }
 
-static void text_put(struct gm_buf *out, const char *text)
+static void quoted_text_append(struct gm_buf *out, const char *text)
 {
     const unsigned char *at = (const unsigned char *)text;
-    put(out, "\"");
+    raw_text_append(out, "\"");
     while (*at != '\0') {
         char escaped[8] = "\\ufffd"; /* replaces a byte that is not valid UTF-8 */
         size_t length = unescaped_prefix_bytes(at);
@@ -55,21 +55,21 @@ static void text_put(struct gm_buf *out, const char *text)
         }
         if (*at < 0x80)
             (void)snprintf(escaped, sizeof escaped, "\\u%04x", *at);
-        put(out, escaped);
+        raw_text_append(out, escaped);
         at++;
     }
-    put(out, "\"");
+    raw_text_append(out, "\"");
 }
 
 static void item_begin(struct gm_buf *out, const char *name)
 {
     const char last = out->size_bytes == 0 ? '{' : (char)out->data[out->size_bytes - 1];
     if (last != '{' && last != '[')
-        put(out, ",");
+        raw_text_append(out, ",");
     if (name == NULL)
         return;
-    text_put(out, name);
-    put(out, ":");
+    quoted_text_append(out, name);
+    raw_text_append(out, ":");
 }
 
 void gm_json_write_open(struct gm_buf *out, const char *name, char bracket)
@@ -88,7 +88,7 @@ void gm_json_write_u64(struct gm_buf *out, const char *name, uint64_t value)
     char text[24];
     item_begin(out, name);
     (void)snprintf(text, sizeof text, "%" PRIu64, value);
-    put(out, text);
+    raw_text_append(out, text);
 }
 
 void gm_json_write_real(struct gm_buf *out, const char *name, double value)
@@ -96,30 +96,30 @@ void gm_json_write_real(struct gm_buf *out, const char *name, double value)
     char text[32];
     item_begin(out, name);
     (void)snprintf(text, sizeof text, "%.9g", value);
-    put(out, isfinite(value) ? text : "null");
+    raw_text_append(out, isfinite(value) ? text : "null");
 }
 
 void gm_json_write_bool(struct gm_buf *out, const char *name, bool value)
 {
     item_begin(out, name);
-    put(out, value ? "true" : "false");
+    raw_text_append(out, value ? "true" : "false");
 }
 
 void gm_json_write_text(struct gm_buf *out, const char *name, const char *text)
 {
     item_begin(out, name);
-    text_put(out, text);
+    quoted_text_append(out, text);
 }
 
 void gm_json_write_hex(struct gm_buf *out, const char *name, const uint8_t *bytes,
                        size_t size_bytes)
 {
     item_begin(out, name);
-    put(out, "\"");
+    raw_text_append(out, "\"");
     for (size_t i = 0; i < size_bytes; i++) {
         char hex[3];
         gm_hex_encode(hex, bytes + i, 1);
-        put(out, hex);
+        raw_text_append(out, hex);
     }
-    put(out, "\"");
+    raw_text_append(out, "\"");
 }

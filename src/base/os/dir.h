@@ -46,8 +46,8 @@ enum gm_status gm_dir_open(const char *path, struct gm_dir **out, struct gm_erro
 void gm_dir_close(struct gm_dir **dir);
 /* Makes the handle `dir` refer to the same folder as `other`, atomically for threads that use
    it. */
-enum gm_status gm_dir_redirect(struct gm_dir *dir, const struct gm_dir *other,
-                               struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_dir_handle_retarget(struct gm_dir *dir, const struct gm_dir *other,
+                                      struct gm_error *err) GM_MUST_USE;
 
 /* These list, describe, sync and lock an open folder, like gm_dir_list and the functions of the
    same names in base/os/file.h. */
@@ -59,8 +59,8 @@ enum gm_status gm_dir_sync(struct gm_dir *dir, struct gm_error *err) GM_MUST_USE
 enum gm_status gm_dir_try_lock(struct gm_dir *dir, struct gm_error *err) GM_MUST_USE;
 /* Gets the size and free space of the folder's disk. Fails if this user may not create files
    there. */
-enum gm_status gm_dir_writable_disk(struct gm_dir *dir, struct gm_disk *out,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_dir_writable_disk_space(struct gm_dir *dir, struct gm_disk *out,
+                                          struct gm_error *err) GM_MUST_USE;
 
 /* These work on a file in the folder. gm_dir_file_info does not follow a link. */
 enum gm_status gm_dir_file_open(struct gm_dir *dir, const char *name, unsigned flags,

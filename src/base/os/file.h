@@ -93,7 +93,7 @@ enum gm_status gm_file_open_stdin(const char *name, struct gm_file **out,
 /* Closes *file unless it is NULL, and sets it to NULL. */
 void gm_file_close(struct gm_file **file);
 /* Closes *file like gm_file_close, but reports it if buffered writes have failed. */
-enum gm_status gm_file_finish(struct gm_file **file, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_file_close_checked(struct gm_file **file, struct gm_error *err) GM_MUST_USE;
 
 /* ---- reading and writing ---- */
 

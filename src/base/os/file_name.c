@@ -8,7 +8,7 @@
 enum { STEM_SIZE = 8 };
 
 /* tolower would depend on the locale of the program that embeds the library. */
-static char lower(char c)
+static char ascii_to_lower(char c)
 {
     return (char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
 }
@@ -27,7 +27,7 @@ static bool is_device(const char *name, size_t length)
     if (length < 3 || length >= STEM_SIZE || memchr(name, ' ', length) != NULL)
         return false;
     for (size_t i = 0; i < length; i++)
-        stem[i] = lower(name[i]);
+        stem[i] = ascii_to_lower(name[i]);
     if (length > 3 && (strncmp(stem, "com", 3) == 0 || strncmp(stem, "lpt", 3) == 0))
         return gm_text_word_find(digits, stem + 3) != NULL;
     return gm_text_word_find("aux con conin$ conout$ nul prn", stem) != NULL;
@@ -49,18 +49,19 @@ void gm_file_name_fold(const char *name, char *out)
     while (length > 0 && (name[length - 1] == '.' || name[length - 1] == ' '))
         length--;
     for (size_t i = 0; i < length; i++)
-        out[i] = lower(name[i]);
+        out[i] = ascii_to_lower(name[i]);
     out[length] = '\0';
 }
 
-bool gm_path_is_absolute_somewhere(const char *path)
+bool gm_path_is_absolute_on_any_os(const char *path)
 {
-    const bool has_drive = lower(path[0]) >= 'a' && lower(path[0]) <= 'z' && path[1] == ':';
+    const bool has_drive =
+        ascii_to_lower(path[0]) >= 'a' && ascii_to_lower(path[0]) <= 'z' && path[1] == ':';
     const char first = path[has_drive ? 2 : 0];
     return first == '/' || first == '\\';
 }
 
-bool gm_path_is_on_server(const char *path)
+bool gm_path_is_network_share(const char *path)
 {
     return gm_path_root_length(path) > 1 && path[1] != ':';
 }

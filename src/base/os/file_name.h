@@ -18,10 +18,10 @@ bool gm_file_name_is_safe(const char *name, size_t length);
 void gm_file_name_fold(const char *name, char *out);
 
 /* Whether Linux or Windows would call the path absolute. */
-bool gm_path_is_absolute_somewhere(const char *path);
+bool gm_path_is_absolute_on_any_os(const char *path);
 
 /* Whether this system would treat the path as a network (UNC) path or a raw device, as only Windows
    does. Merely accessing such a path sends a hash of the user's password to that server. */
-bool gm_path_is_on_server(const char *path);
+bool gm_path_is_network_share(const char *path);
 
 #endif

@@ -43,8 +43,8 @@ enum gm_status gm_path_link_info(const char *path, struct gm_file_info *out,
                                  struct gm_error *err) GM_MUST_USE;
 /* Returns 0 for a file that is missing. */
 uint64_t gm_path_size_bytes(const char *path);
-enum gm_status gm_path_disk(const char *path, struct gm_disk *out,
-                            struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_path_disk_space(const char *path, struct gm_disk *out,
+                                  struct gm_error *err) GM_MUST_USE;
 
 /* ---- changes ---- */
 
@@ -62,8 +62,8 @@ void gm_path_discard(const char *path);
 enum gm_status gm_path_link(const char *from, const char *to, struct gm_error *err) GM_MUST_USE;
 /* Makes `path` lead to `target`, which is absolute or relative to the folder of `path`. This is a
    symbolic link where users may make those, and otherwise a hard link. */
-enum gm_status gm_path_alias(const char *target, const char *path,
-                             struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_path_symlink_or_link(const char *target, const char *path,
+                                       struct gm_error *err) GM_MUST_USE;
 /* Syncs the folder of `path`, so that a file that was created or renamed there survives a crash. */
 enum gm_status gm_path_name_sync(const char *path, struct gm_error *err);
 

@@ -15,6 +15,6 @@ struct gm_poster {
 
 /* Reads the first `size_bytes` of a file without blocking, and reports its owner. It refuses links,
    pipes, shorter files, and files that anybody but their owner may write. */
-bool gm_posted_read(const char *path, void *out, size_t size_bytes, struct gm_poster *poster);
+bool gm_posted_file_read(const char *path, void *out, size_t size_bytes, struct gm_poster *poster);
 
 #endif

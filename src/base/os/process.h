@@ -24,10 +24,10 @@ enum gm_status gm_process_program(char out[static GM_PATH_MAX], struct gm_error 
    file. */
 const char *gm_process_reexec_path(void);
 /* Returns the path of the program or shared library that holds this code, or NULL. */
-const char *gm_process_module(void);
+const char *gm_process_module_path(void);
 
 /* Sends a systemd notification, such as "READY=1" or "WATCHDOG=1", to the service manager that
    started this process. It never blocks, and does nothing if there is no such manager. */
-void gm_process_notify(const char *message);
+void gm_process_systemd_notify(const char *message);
 
 #endif

@@ -42,7 +42,7 @@ enum gm_status gm_host_resolve(const char *host, bool numeric_only, struct gm_ho
                                struct gm_error *err) GM_MUST_USE;
 /* Reports a lookup that the caller gave up on, with the message that the system uses for its own
    timeouts. */
-enum gm_status gm_host_resolve_timeout(struct gm_error *err);
+enum gm_status gm_host_resolve_timeout_error(struct gm_error *err);
 
 /* ---- sockets ---- */
 

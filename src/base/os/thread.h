@@ -18,7 +18,7 @@ struct gm_locale;
 struct gm_locale *gm_locale_c_new(void);
 void gm_locale_free(struct gm_locale *locale);
 /* Returns the locale of the process. */
-struct gm_locale *gm_locale_host(void);
+struct gm_locale *gm_locale_global(void);
 /* Returns the calling thread's locale, so that the threads it starts can use the same one. */
 struct gm_locale *gm_locale_current(void);
 /* Sets the calling thread's locale, and returns the previous one. */

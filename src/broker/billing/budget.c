@@ -133,7 +133,7 @@ struct gm_broker_recheck_cost gm_broker_recheck_cost(const struct gm_broker *bro
 }
 
 /* Returns how much the job may spend on redoing work that it has already paid for. */
-static uint64_t redo_limit(const struct gm_broker_job *job)
+static uint64_t redo_limit_nano(const struct gm_broker_job *job)
 {
     const struct gm_broker_budget *budget = &job->budget;
     return budget->returned_nano + job->recheck.approved_nano +
@@ -142,7 +142,7 @@ static uint64_t redo_limit(const struct gm_broker_job *job)
 
 uint64_t gm_broker_redo_left_nano(const struct gm_broker_job *job)
 {
-    return saturating_sub(redo_limit(job), job->budget.redone_nano);
+    return saturating_sub(redo_limit_nano(job), job->budget.redone_nano);
 }
 
 /* Returns whether the owner has agreed to pay for a recheck beyond --redo. That holds for a
@@ -173,9 +173,9 @@ static bool recheck_exceeds_redo(const struct gm_broker *broker, const struct gm
 
 /* Returns whether redone work already exceeds its limit. That can happen because the steps that a
    fed job drops count at once, as did the rollbacks of earlier releases. */
-static bool is_redone_too_much(const struct gm_broker_job *job)
+static bool is_over_redo_limit(const struct gm_broker_job *job)
 {
-    return !recheck_is_approved(job) && job->budget.redone_nano > redo_limit(job);
+    return !recheck_is_approved(job) && job->budget.redone_nano > redo_limit_nano(job);
 }
 
 /* Returns the remaining budget, limited by --redo if the running step is being redone. */
@@ -187,7 +187,8 @@ static uint64_t usable_budget_nano(const struct gm_broker *broker, const struct 
                : there;
 }
 
-static enum gm_status redone_add(struct gm_broker *broker, struct gm_broker_job *job, uint64_t nano)
+static enum gm_status redo_cost_add(struct gm_broker *broker, struct gm_broker_job *job,
+                                    uint64_t nano)
 {
     struct gm_broker_budget *budget = &job->budget;
     const uint64_t lost = saturating_sub(budget->redone_nano, budget->returned_nano);
@@ -203,18 +204,18 @@ enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker
 {
     job->budget.spent_nano += nano;
     job->dirty = true;
-    return gm_broker_job_repeats(job) ? redone_add(broker, job, nano) : GM_OK;
+    return gm_broker_job_repeats(job) ? redo_cost_add(broker, job, nano) : GM_OK;
 }
 
-enum gm_status gm_broker_budget_waste(struct gm_broker *broker, struct gm_broker_job *job,
-                                      uint64_t flops)
+enum gm_status gm_broker_discarded_work_charge(struct gm_broker *broker, struct gm_broker_job *job,
+                                               uint64_t flops)
 {
     /* A dispute's exemption from --redo covers only the disputed steps, so its remainder lapses. */
     if (flops > 0 && !recheck_is_approved(job))
         job->recheck.approved_nano =
             gm_u64_min(job->recheck.approved_nano, job->budget.redone_nano);
-    return redone_add(broker, job,
-                      flops_cost_nano(flops, job->budget.priced ? gm_broker_price(broker) : 0));
+    return redo_cost_add(broker, job,
+                         flops_cost_nano(flops, job->budget.priced ? gm_broker_price(broker) : 0));
 }
 
 uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job)
@@ -224,7 +225,7 @@ uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job)
 }
 
 /* Credits that reach the owner after the job's end allow no further work, but lower its cost. */
-void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano)
+void gm_broker_budget_repayment_add(struct gm_broker_job *job, uint64_t nano)
 {
     if (job == NULL)
         return;
@@ -246,10 +247,10 @@ static uint64_t segments_reserved_nano(const struct gm_broker_job *job, bool res
     uint64_t sum = 0;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
-        const bool rests = gm_broker_outlives_job(job, segment) ||
+        const bool rests = gm_broker_run_may_outlive_job(job, segment) ||
                            (segment->owed && segment->adopted) ||
                            (gm_broker_segment_delivered(segment) &&
-                            (gm_broker_is_twin(job, segment) ||
+                            (gm_broker_is_parallel_replay(job, segment) ||
                              gm_broker_state_doubtful(job, gm_broker_segment_step(segment))));
         if (rests || !resting)
             sum += flops_cost_nano(gm_broker_segment_reserve_flops(job, segment),
@@ -270,7 +271,7 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
 {
     if (!job->budget.priced || gm_broker_price(broker) == 0)
         return UINT64_MAX;
-    if (price_exceeds_limit(broker, job) || is_redone_too_much(job) ||
+    if (price_exceeds_limit(broker, job) || is_over_redo_limit(job) ||
         recheck_exceeds_redo(broker, job))
         return 0;
     /* Pay that is reserved for waiting segments is for work from before the recheck, so --redo does
@@ -375,7 +376,7 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
                        GM_MONEY(price_limit(broker, job), currency), id);
         return GM_REASON_PRICE_TOO_HIGH;
     }
-    if (is_redone_too_much(job)) {
+    if (is_over_redo_limit(job)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
                        GM_JOB_OWNER_TEXT ": work worth %s had to be redone after proven "
                                          "fraud, more than --redo allows",
@@ -440,8 +441,8 @@ static uint64_t open_leases_pay_nano(const struct gm_broker *broker,
     return sum;
 }
 
-enum gm_status gm_broker_trusted_charge(struct gm_broker *broker, struct gm_broker_job *job,
-                                        const struct gm_broker_lease *lease)
+enum gm_status gm_broker_trusted_work_charge(struct gm_broker *broker, struct gm_broker_job *job,
+                                             const struct gm_broker_lease *lease)
 {
     struct gm_broker_budget *budget = &job->budget;
     if (lease->price == 0)
@@ -469,7 +470,8 @@ enum gm_status gm_broker_trusted_charge(struct gm_broker *broker, struct gm_brok
                                   gm_account_make(GM_ACCOUNT_OPERATOR, NULL), nano, &job->id);
 }
 
-uint64_t gm_broker_budget_lack_nano(const struct gm_broker *broker, const struct gm_broker_job *job)
+uint64_t gm_broker_budget_shortfall_nano(const struct gm_broker *broker,
+                                         const struct gm_broker_job *job)
 {
     return saturating_sub(gm_u64_max(reserved_nano(broker, job), open_leases_pay_nano(broker, job)),
                           budget_left_nano(broker, job));

@@ -28,11 +28,11 @@ uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job);
 
 /* Records that `nano` of a cheating worker's escrow or stake went to the job, or to its owner if it
    has ended. `job` may be NULL. */
-void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano);
+void gm_broker_budget_repayment_add(struct gm_broker_job *job, uint64_t nano);
 
 /* Returns by how much the remaining budget falls short of paying for all work under way. */
-uint64_t gm_broker_budget_lack_nano(const struct gm_broker *broker,
-                                    const struct gm_broker_job *job);
+uint64_t gm_broker_budget_shortfall_nano(const struct gm_broker *broker,
+                                         const struct gm_broker_job *job);
 
 /* Posts one transfer between accounts like gm_broker_credits_move, but with a note. */
 enum gm_status gm_broker_budget_post(struct gm_broker *broker, enum gm_posting_kind kind,
@@ -44,8 +44,8 @@ enum gm_status gm_broker_budget_add(struct gm_broker *broker, struct gm_broker_j
                                     uint64_t nano) GM_MUST_USE;
 /* Charges the job for a task that a trusted worker has done. The charge is limited to what the
    budget has beyond the pay that is promised to other workers. */
-enum gm_status gm_broker_trusted_charge(struct gm_broker *broker, struct gm_broker_job *job,
-                                        const struct gm_broker_lease *lease) GM_MUST_USE;
+enum gm_status gm_broker_trusted_work_charge(struct gm_broker *broker, struct gm_broker_job *job,
+                                             const struct gm_broker_lease *lease) GM_MUST_USE;
 /* Returns whether the job's remaining budget pays for `flops` operations at `price`. */
 bool gm_broker_budget_affords(const struct gm_broker *broker, const struct gm_broker_job *job,
                               uint64_t flops, uint64_t price);
@@ -56,8 +56,8 @@ bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm
 enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker_job *job,
                                       uint64_t nano) GM_MUST_USE;
 /* Counts paid work that a recheck has discarded for good against the job's --redo limit. */
-enum gm_status gm_broker_budget_waste(struct gm_broker *broker, struct gm_broker_job *job,
-                                      uint64_t flops) GM_MUST_USE;
+enum gm_status gm_broker_discarded_work_charge(struct gm_broker *broker, struct gm_broker_job *job,
+                                               uint64_t flops) GM_MUST_USE;
 /* Returns how much the job may still spend on redoing work, from its --redo limit and from the pay
    that cheating workers forfeited. */
 uint64_t gm_broker_redo_left_nano(const struct gm_broker_job *job);

@@ -54,7 +54,7 @@ enum gm_status gm_broker_credits_lack(struct gm_broker *broker, const struct gm_
 {
     bool coming = false;
     if (key != NULL && broker->config.partition_count > 1)
-        GM_TRY(gm_broker_credits_gather(broker, key, wanted_nano - there_nano, &coming));
+        GM_TRY(gm_broker_remote_credits_request(broker, key, wanted_nano - there_nano, &coming));
     if (coming)
         return gm_broker_out_error(broker->out, broker->event->handle, GM_BUSY, GATHER_LOOK_MS,
                                    "the credits are being transferred from another broker");
@@ -106,7 +106,7 @@ enum gm_status gm_broker_credit(struct gm_broker *broker, const struct gm_msg_cr
                    .nano = credit->nano}},
     };
     note_copy(posting.note, credit->note);
-    GM_TRY(gm_broker_order_note(broker, credit->request));
+    GM_TRY(gm_broker_order_id_record(broker, credit->request));
     GM_TRY(gm_broker_ledger_post(broker, &posting));
     GM_TRY(gm_broker_request_record(broker));
     return gm_broker_ok(broker);
@@ -176,7 +176,7 @@ static enum gm_status postings_read(struct gm_broker *broker, const struct gm_ac
         return GM_OK;
     gm_buf_init(&tokens, POSTINGS_BYTES);
     enum gm_status status =
-        books->read(books->ctx, gm_account_party(account), first, &tokens, &out->next);
+        books->read(books->ctx, gm_account_owner_id(account), first, &tokens, &out->next);
     if (status == GM_OK)
         status = gm_broker_out_copy(broker->out, gm_buf_view(&tokens), &out->postings);
     gm_buf_fini(&tokens);

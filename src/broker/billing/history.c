@@ -185,7 +185,7 @@ static bool posting_is_for_lost_work(const struct gm_broker_job *job, uint64_t n
 
 /* Sums a key's pay for lost work that was still in escrow when the key forfeited it. Pay that is
    too old, or was forfeited earlier, had already left the escrow. */
-static enum gm_status lost_pay_add(void *ctx, const struct gm_posting_token *posting)
+static enum gm_status forfeited_pay_add(void *ctx, const struct gm_posting_token *posting)
 {
     const uint64_t held_s = (uint64_t)GM_BROKER_HELD_DAYS * GM_DAY_MS / 1000;
     struct lost_pay *lost = ctx;
@@ -214,7 +214,7 @@ enum gm_status gm_broker_forfeit_lost_work_sum(const struct gm_broker *broker,
         first = job->lost[i];
     if (first < forfeit->number)
         GM_TRY(gm_broker_postings_read(broker, (struct gm_bytes){forfeit->key.bytes, GM_KEY_SIZE},
-                                       first, lost_pay_add, &lost));
+                                       first, forfeited_pay_add, &lost));
     *nano = lost.nano < forfeit->nano ? lost.nano : forfeit->nano;
     return GM_OK;
 }

@@ -27,7 +27,7 @@ __extension__ typedef unsigned __int128 wide;
 
 /* Shifts the income periods forward to `unix_s`. If the clock was set back, pay keeps counting for
    the newest periods. */
-static void income_advance(struct gm_broker_income *income, uint64_t unix_s)
+static void income_periods_advance(struct gm_broker_income *income, uint64_t unix_s)
 {
     if (unix_s <= income->unix_s)
         return;
@@ -44,7 +44,7 @@ static void income_advance(struct gm_broker_income *income, uint64_t unix_s)
 
 void gm_broker_income_add(struct gm_broker_income *income, uint64_t nano, uint64_t unix_s)
 {
-    income_advance(income, unix_s);
+    income_periods_advance(income, unix_s);
     for (size_t i = 0; i < GM_INCOME_SERIES; i++)
         income->nano[gm_income_series[i].first] += nano;
 }
@@ -64,14 +64,14 @@ void gm_broker_income_forfeit(struct gm_broker_income *income, uint64_t nano)
 
 /* Returns the total fee taken from a worker's pay. Earlier versions did not add up fees, so the pay
    that they released counts at today's rate. */
-static uint64_t fee_taken(const struct gm_broker *broker, const struct gm_broker_pay *pay)
+static uint64_t total_fee_nano(const struct gm_broker *broker, const struct gm_broker_pay *pay)
 {
     const uint64_t uncounted = pay->escrow.released - pay->income.released_nano;
     return pay->income.fee_nano + (uint64_t)((wide)uncounted * broker->config.fee_ppm / GM_PPM);
 }
 
-static void disputes_add(const struct gm_broker *broker, const struct gm_key_public *key,
-                         struct gm_msg_earnings *out)
+static void disputed_pay_sum(const struct gm_broker *broker, const struct gm_key_public *key,
+                             struct gm_msg_earnings *out)
 {
     for (size_t i = 0; i < 2 * broker->dispute_count; i++) {
         const struct gm_broker_dispute_record *record = &broker->disputes[i / 2];
@@ -81,7 +81,7 @@ static void disputes_add(const struct gm_broker *broker, const struct gm_key_pub
             continue;
         out->disputes++;
         out->disputed_nano += gm_cost_nano(party->flops, party->price, &(uint64_t){0});
-        const struct gm_broker_segment *run = gm_broker_dispute_record_run(broker, record);
+        const struct gm_broker_segment *run = gm_broker_dispute_record_challenger(broker, record);
         if (run == NULL) /* A dispute that was lost in a restore has no deadline to answer. */
             continue;
         const uint64_t deadline_s = (run->dispute.asked_unix_ms + broker->config.dispute_ms) / 1000;
@@ -101,19 +101,19 @@ enum gm_status gm_broker_earnings_ask(struct gm_broker *broker,
         GM_TRY(gm_broker_pay_release(broker, worker));
     struct gm_broker_pay pay = worker != NULL ? worker->pay : (struct gm_broker_pay){0};
     uint8_t periods[sizeof pay.income.nano];
-    income_advance(&pay.income, broker->event->now.unix_ms / 1000);
+    income_periods_advance(&pay.income, broker->event->now.unix_ms / 1000);
     for (size_t i = 0; i < GM_INCOME_PERIODS; i++)
         gm_store_u64(periods + i * sizeof(uint64_t), pay.income.nano[i]);
     struct gm_message reply = {.type = GM_MESSAGE_EARNINGS};
     reply.earnings = (struct gm_msg_earnings){
         .earned_nano = gm_broker_escrow_held(&pay.escrow) + pay.escrow.released,
         .held_nano = gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_HELD, key.bytes)),
-        .fee_nano = fee_taken(broker, &pay),
+        .fee_nano = total_fee_nano(broker, &pay),
         .fee_ppm = broker->config.fee_ppm,
         .currency = gm_message_text(broker->config.currency),
         .unix_s = pay.income.unix_s,
     };
-    disputes_add(broker, &key, &reply.earnings);
+    disputed_pay_sum(broker, &key, &reply.earnings);
     GM_TRY(gm_broker_out_copy(broker->out, (struct gm_bytes){periods, sizeof periods},
                               &reply.earnings.periods));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
@@ -123,8 +123,9 @@ enum gm_status gm_broker_earnings_ask(struct gm_broker *broker,
 
 /* Returns a provider's slot (device) and marks it as counted in this sample. Returns NULL if it is
    already counted, unknown, or a trusted worker's. */
-static const struct gm_broker_slot *slot_sample(struct gm_broker *broker,
-                                                const struct gm_key_public *key, uint32_t number)
+static const struct gm_broker_slot *slot_mark_sampled(struct gm_broker *broker,
+                                                      const struct gm_key_public *key,
+                                                      uint32_t number)
 {
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     const uint64_t now_ms = broker->event->now.mono_ms;
@@ -148,12 +149,14 @@ void gm_broker_load_tick(struct gm_broker *broker)
     load->sampled_mono_ms = broker->event->now.mono_ms;
     load->idle = load->busy = 0;
     for (size_t i = 0; i < broker->parked_count; i++)
-        load->idle += broker->parked[i].hold.until_mono_ms == 0 &&
-                      slot_sample(broker, &broker->parked[i].key, broker->parked[i].slot) != NULL;
+        load->idle +=
+            broker->parked[i].hold.until_mono_ms == 0 &&
+            slot_mark_sampled(broker, &broker->parked[i].key, broker->parked[i].slot) != NULL;
     for (size_t i = 0; i < broker->lease_count; i++) {
         const struct gm_broker_lease *lease = broker->leases[i];
         const struct gm_broker_slot *slot =
-            gm_broker_lease_open(lease) ? slot_sample(broker, &lease->key, lease->slot) : NULL;
+            gm_broker_lease_open(lease) ? slot_mark_sampled(broker, &lease->key, lease->slot)
+                                        : NULL;
         load->busy += slot != NULL;
         flops_per_s += slot != NULL ? (double)slot->flops_claimed : 0;
     }

@@ -71,7 +71,7 @@ struct gm_account gm_broker_account_free(const struct gm_broker *broker,
                : gm_account_make(GM_ACCOUNT_FREE, key->bytes);
 }
 
-static bool is_outside(const struct gm_account *name)
+static bool is_external_account(const struct gm_account *name)
 {
     return name->bytes[0] == GM_ACCOUNT_OUTSIDE;
 }
@@ -82,7 +82,7 @@ static enum gm_status account_change(struct gm_broker *broker, const struct gm_a
     struct gm_broker_account *account = account_find(broker, name);
     if (account == NULL)
         GM_TRY(gm_broker_account_add(broker, name, &account));
-    if (nano < 0 && !is_outside(name) && account->nano < -nano)
+    if (nano < 0 && !is_external_account(name) && account->nano < -nano)
         return gm_error_set(&broker->out->err, GM_INTERNAL,
                             "a posting takes more than the account has");
     account->nano += nano;
@@ -101,7 +101,7 @@ static enum gm_status account_posting_index(struct gm_broker *broker, const stru
     struct gm_broker_account *account = account_find(broker, name);
     gm_tlog_chain_add(&account->row.chain, hash);
     account->row.count++;
-    return gm_broker_out_put(broker->out, gm_broker_mention_key(gm_account_party(name), number),
+    return gm_broker_out_put(broker->out, gm_broker_mention_key(gm_account_owner_id(name), number),
                              (struct gm_bytes){NULL, 0});
 }
 
@@ -127,7 +127,7 @@ static struct parties parties_of(const struct gm_posting_token *posting)
 }
 
 /* Returns the sum of the accounts' balances, modulo 2^64. */
-static uint64_t parties_nano(const struct gm_broker *broker, const struct parties *parties)
+static uint64_t balances_sum_nano(const struct gm_broker *broker, const struct parties *parties)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < parties->count; i++) {
@@ -143,7 +143,7 @@ static enum gm_status posting_store(struct gm_broker *broker,
 {
     const struct gm_hash hash = gm_sha256(&token, 1);
     const struct parties parties = parties_of(posting);
-    const uint64_t before_nano = parties_nano(broker, &parties);
+    const uint64_t before_nano = balances_sum_nano(broker, &parties);
     for (uint32_t i = 0; i < posting->move_count; i++) {
         const struct gm_posting_move *move = &posting->moves[i];
         if (move->nano > INT64_MAX)
@@ -152,7 +152,7 @@ static enum gm_status posting_store(struct gm_broker *broker,
         GM_TRY(account_change(broker, &move->from, -(int64_t)move->nano));
         GM_TRY(account_change(broker, &move->to, (int64_t)move->nano));
     }
-    assert(parties_nano(broker, &parties) == before_nano);
+    assert(balances_sum_nano(broker, &parties) == before_nano);
     for (size_t i = 0; i < parties.count; i++)
         GM_TRY(account_posting_index(broker, parties.names[i], posting->number, &hash));
     return gm_broker_out_put(broker->out, gm_broker_log_key(posting->number), token);
@@ -186,14 +186,14 @@ enum gm_status gm_broker_credits_move(struct gm_broker *broker, enum gm_posting_
 
 /* ---- the end of a day ---- */
 
-enum gm_status gm_broker_leaf_add(struct gm_broker *broker, struct gm_bytes leaf)
+enum gm_status gm_broker_log_leaf_append(struct gm_broker *broker, struct gm_bytes leaf)
 {
     broker->ledger.book.dirty = true;
     return gm_broker_out_put(broker->out, gm_broker_log_key(broker->ledger.book.next++), leaf);
 }
 
-static enum gm_status rows_put(struct gm_broker *broker, const struct gm_tlog_row *rows,
-                               size_t count)
+static enum gm_status day_rows_append_to_log(struct gm_broker *broker,
+                                             const struct gm_tlog_row *rows, size_t count)
 {
     struct gm_buf leaf;
     gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
@@ -201,8 +201,8 @@ static enum gm_status rows_put(struct gm_broker *broker, const struct gm_tlog_ro
     for (size_t part = 0; part < gm_leaf_day_part_count(rows, count) && status == GM_OK; part++) {
         leaf.size_bytes = 0;
         gm_leaf_put_day(&leaf, broker->ledger.book.day, rows, count, part);
-        status =
-            leaf.status != GM_OK ? leaf.status : gm_broker_leaf_add(broker, gm_buf_view(&leaf));
+        status = leaf.status != GM_OK ? leaf.status
+                                      : gm_broker_log_leaf_append(broker, gm_buf_view(&leaf));
     }
     gm_buf_fini(&leaf);
     return status;
@@ -227,7 +227,7 @@ static enum gm_status accounts_day_begin(struct gm_broker *broker)
     return GM_OK;
 }
 
-static enum gm_status day_end(struct gm_broker *broker)
+static enum gm_status ledger_day_close(struct gm_broker *broker)
 {
     size_t count = 0;
     struct gm_tlog_row *rows =
@@ -239,13 +239,13 @@ static enum gm_status day_end(struct gm_broker *broker)
         if (account->row.count > 0)
             rows[count++] = account->row;
     }
-    GM_TRY(rows_put(broker, rows, count));
+    GM_TRY(day_rows_append_to_log(broker, rows, count));
     return accounts_day_begin(broker);
 }
 
 /* Adds the other partitions' log checkpoints to this transparency log at the end of a day. A reader
    of one log can then tell whether another was rewritten. */
-static enum gm_status other_logs_note(struct gm_broker *broker)
+static enum gm_status other_checkpoints_append(struct gm_broker *broker)
 {
     struct gm_buf leaf;
     enum gm_status status = GM_OK;
@@ -257,8 +257,8 @@ static enum gm_status other_logs_note(struct gm_broker *broker)
             continue;
         leaf.size_bytes = 0;
         gm_leaf_put_other_checkpoint(&leaf, (struct gm_bytes){(const uint8_t *)text, strlen(text)});
-        status =
-            leaf.status != GM_OK ? leaf.status : gm_broker_leaf_add(broker, gm_buf_view(&leaf));
+        status = leaf.status != GM_OK ? leaf.status
+                                      : gm_broker_log_leaf_append(broker, gm_buf_view(&leaf));
     }
     gm_buf_fini(&leaf);
     return status;
@@ -272,8 +272,8 @@ enum gm_status gm_broker_ledger_tick(struct gm_broker *broker)
         broker->ledger.book.day = today; /* nothing was posted yet */
     if (today <= broker->ledger.book.day)
         return GM_OK;
-    GM_TRY(day_end(broker));
-    GM_TRY(other_logs_note(broker));
+    GM_TRY(ledger_day_close(broker));
+    GM_TRY(other_checkpoints_append(broker));
     broker->ledger.book.day = today;
     broker->ledger.book.day_price = broker->ledger.book.price;
     broker->ledger.book.dirty = true;
@@ -282,7 +282,8 @@ enum gm_status gm_broker_ledger_tick(struct gm_broker *broker)
 
 /* ---- requests ---- */
 
-bool gm_broker_order_done(const struct gm_broker *broker, const uint8_t request[static GM_ID_BYTES])
+bool gm_broker_order_is_recorded(const struct gm_broker *broker,
+                                 const uint8_t request[static GM_ID_BYTES])
 {
     for (size_t i = 0; i < broker->ledger.order_count; i++) {
         if (memcmp(broker->ledger.orders[i]->request.bytes, request, GM_ID_BYTES) == 0)
@@ -314,8 +315,8 @@ enum gm_status gm_broker_order_load(struct gm_broker *broker, const struct gm_en
     return gm_schema_pairs_read(gm_broker_order_fields, order, r);
 }
 
-enum gm_status gm_broker_order_note(struct gm_broker *broker,
-                                    const uint8_t request[static GM_ID_BYTES])
+enum gm_status gm_broker_order_id_record(struct gm_broker *broker,
+                                         const uint8_t request[static GM_ID_BYTES])
 {
     struct gm_broker_order *order;
     /* Ending a day adds log entries, which must take their numbers before the posting does. */

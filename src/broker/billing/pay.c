@@ -90,8 +90,8 @@ static int compare_lot(const void *key, const void *element)
     return compare_lots(key, element);
 }
 
-static size_t lot_place(const struct gm_broker *broker, const struct gm_broker_lot *sought,
-                        int *found)
+static size_t escrow_lot_index(const struct gm_broker *broker, const struct gm_broker_lot *sought,
+                               int *found)
 {
     return gm_list_find((void *const *)broker->ledger.lots, broker->ledger.lot_count, sought,
                         compare_lot, found);
@@ -103,7 +103,7 @@ enum gm_status gm_broker_lot_add(struct gm_broker *broker, const struct gm_key_p
 {
     const struct gm_broker_lot sought = {.key = *key, .day = day, .job = *job};
     int found;
-    const size_t at = lot_place(broker, &sought, &found);
+    const size_t at = escrow_lot_index(broker, &sought, &found);
     if (found) {
         *out = broker->ledger.lots[at];
         return GM_EXISTS;
@@ -129,11 +129,12 @@ static enum gm_status lot_remove(struct gm_broker *broker, size_t at)
 }
 
 /* Finds the index of the key's oldest escrow entry. Returns false if it has none. */
-static bool lot_first(const struct gm_broker *broker, const struct gm_key_public *key, size_t *at)
+static bool oldest_escrow_lot_find(const struct gm_broker *broker, const struct gm_key_public *key,
+                                   size_t *at)
 {
     const struct gm_broker_lot before = {.key = *key};
     int found;
-    *at = lot_place(broker, &before, &found);
+    *at = escrow_lot_index(broker, &before, &found);
     return *at < broker->ledger.lot_count &&
            gm_key_public_equal(&broker->ledger.lots[*at]->key, key);
 }
@@ -141,9 +142,9 @@ static bool lot_first(const struct gm_broker *broker, const struct gm_key_public
 /* ---- earning ---- */
 
 /* Completes the posting and puts its amount into escrow. A forfeit returns it to `owner`. */
-static enum gm_status pay_hold(struct gm_broker *broker, struct gm_broker_worker *worker,
-                               const struct gm_key_public *owner, uint64_t nano,
-                               struct gm_posting_token *posting)
+static enum gm_status pay_move_to_escrow(struct gm_broker *broker, struct gm_broker_worker *worker,
+                                         const struct gm_key_public *owner, uint64_t nano,
+                                         struct gm_posting_token *posting)
 {
     const uint64_t now_ms = broker->event->now.unix_ms;
     const struct gm_broker_id job = gm_broker_id_of(posting->job);
@@ -190,7 +191,7 @@ enum gm_status gm_broker_lease_pay(struct gm_broker *broker, struct gm_broker_jo
         return GM_OK;
     memcpy(posting.job, job->id.bytes, GM_ID_BYTES);
     memcpy(posting.lease, lease->id.bytes, GM_ID_BYTES);
-    GM_TRY(pay_hold(broker, worker, &job->owner, nano, &posting));
+    GM_TRY(pay_move_to_escrow(broker, worker, &job->owner, nano, &posting));
     GM_TRY(gm_broker_budget_spend(broker, job, nano));
     return gm_broker_ledger_post(broker, &posting);
 }
@@ -218,8 +219,9 @@ enum gm_status gm_broker_lost_work_pay(struct gm_broker *broker, const struct gm
     memcpy(posting.job, id->bytes, GM_ID_BYTES);
     memcpy(posting.lease, party->lease.bytes, GM_ID_BYTES);
     GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, refund, id, GM_BROKER_NOTE_LOST));
-    GM_TRY(pay_hold(broker, worker, job != NULL ? &job->owner : &broker->config.key->public_key,
-                    refund.nano, &posting));
+    GM_TRY(pay_move_to_escrow(broker, worker,
+                              job != NULL ? &job->owner : &broker->config.key->public_key,
+                              refund.nano, &posting));
     return gm_broker_ledger_post(broker, &posting);
 }
 
@@ -229,8 +231,8 @@ uint64_t gm_broker_escrow_oldest_day(const struct gm_broker *broker,
                                      const struct gm_key_public *key)
 {
     size_t at;
-    return lot_first(broker, key, &at) ? broker->ledger.lots[at]->day
-                                       : broker->event->now.unix_ms / GM_DAY_MS;
+    return oldest_escrow_lot_find(broker, key, &at) ? broker->ledger.lots[at]->day
+                                                    : broker->event->now.unix_ms / GM_DAY_MS;
 }
 
 uint64_t gm_broker_escrow_from_job_nano(const struct gm_broker *broker,
@@ -239,7 +241,7 @@ uint64_t gm_broker_escrow_from_job_nano(const struct gm_broker *broker,
 {
     uint64_t nano = 0;
     size_t at;
-    (void)lot_first(broker, key, &at);
+    (void)oldest_escrow_lot_find(broker, key, &at);
     for (; at < broker->ledger.lot_count && gm_key_public_equal(&broker->ledger.lots[at]->key, key);
          at++)
         nano += gm_broker_id_equal(&broker->ledger.lots[at]->job, job)
@@ -250,12 +252,12 @@ uint64_t gm_broker_escrow_from_job_nano(const struct gm_broker *broker,
 
 /* Takes `nano` out of the worker's escrow entries, oldest first. Each part, less its share of the
    fee, becomes owed to the payout address that applied on the day of that work. */
-static enum gm_status lots_take(struct gm_broker *broker, struct gm_broker_worker *worker,
-                                const uint64_t nano, const uint64_t fee)
+static enum gm_status escrow_lots_pay_out(struct gm_broker *broker, struct gm_broker_worker *worker,
+                                          const uint64_t nano, const uint64_t fee)
 {
     uint64_t done = 0, paid = 0;
     size_t at;
-    while (done < nano && lot_first(broker, &worker->key, &at)) {
+    while (done < nano && oldest_escrow_lot_find(broker, &worker->key, &at)) {
         struct gm_broker_lot *lot = broker->ledger.lots[at];
         const uint64_t taken = lot->nano < nano - done ? lot->nano : nano - done;
         lot->nano -= taken;
@@ -273,8 +275,9 @@ static enum gm_status lots_take(struct gm_broker *broker, struct gm_broker_worke
 
 /* Posts a release from escrow: the worker's part, then the operator's, then the burnt part. Parts
    of 0 are left out. */
-static enum gm_status release_post(struct gm_broker *broker, const struct gm_broker_worker *worker,
-                                   uint64_t own, uint64_t to_operator, uint64_t burnt)
+static enum gm_status escrow_release_post(struct gm_broker *broker,
+                                          const struct gm_broker_worker *worker, uint64_t own,
+                                          uint64_t to_operator, uint64_t burnt)
 {
     const struct gm_account held = gm_account_make(GM_ACCOUNT_HELD, worker->key.bytes);
     const struct gm_posting_move moves[] = {
@@ -293,7 +296,7 @@ enum gm_status gm_broker_pay_release(struct gm_broker *broker, struct gm_broker_
 {
     struct gm_broker_pay *pay = &worker->pay;
     const uint64_t held = gm_broker_escrow_held(&pay->escrow);
-    if (held == 0 || gm_broker_unanswered_key(broker, &worker->key))
+    if (held == 0 || gm_broker_key_has_unanswered_audit(broker, &worker->key))
         return GM_OK;
     const uint64_t before = pay->escrow.released;
     gm_broker_escrow_release(&pay->escrow, broker->event->now.unix_ms);
@@ -307,15 +310,15 @@ enum gm_status gm_broker_pay_release(struct gm_broker *broker, struct gm_broker_
                             "a fee is larger than the pay that it is taken from");
     const uint64_t fee = (uint64_t)(fees / GM_PPM);
     pay->fee_rest = (uint64_t)(fees % GM_PPM);
-    const struct gm_broker_fee shared = gm_broker_fee_take(broker, worker, fee, due, held);
+    const struct gm_broker_fee shared = gm_broker_release_fee_split(broker, worker, fee, due, held);
     assert(shared.back + shared.burnt <= fee && due <= held);
     const uint64_t kept = fee - shared.back;
     if (pay->income.unix_s != 0) {
         pay->income.released_nano += due;
         pay->income.fee_nano += kept;
     }
-    GM_TRY(lots_take(broker, worker, due, kept));
-    return release_post(broker, worker, due - kept, kept - shared.burnt, shared.burnt);
+    GM_TRY(escrow_lots_pay_out(broker, worker, due, kept));
+    return escrow_release_post(broker, worker, due - kept, kept - shared.burnt, shared.burnt);
 }
 
 enum gm_status gm_broker_pay_tick(struct gm_broker *broker)
@@ -330,11 +333,11 @@ enum gm_status gm_broker_pay_tick(struct gm_broker *broker)
     return GM_OK;
 }
 
-static enum gm_status lot_return(struct gm_broker *broker, const struct gm_broker_lot *lot)
+static enum gm_status escrow_lot_refund(struct gm_broker *broker, const struct gm_broker_lot *lot)
 {
     struct gm_broker_job *job = gm_broker_job_find(broker, &lot->job);
     const bool runs = job != NULL && job->state == GM_JOB_RUNNING;
-    gm_broker_budget_repaid(job, lot->nano);
+    gm_broker_budget_repayment_add(job, lot->nano);
     return gm_broker_credits_move(broker, GM_POSTING_FORFEIT,
                                   gm_account_make(GM_ACCOUNT_HELD, lot->key.bytes),
                                   runs ? gm_account_make(GM_ACCOUNT_JOB, lot->job.bytes)
@@ -349,8 +352,8 @@ enum gm_status gm_broker_forfeit(struct gm_broker *broker, struct gm_broker_work
     gm_broker_income_forfeit(&worker->pay.income, gm_broker_escrow_held(&worker->pay.escrow));
     gm_broker_escrow_void(&worker->pay.escrow);
     gm_broker_mark_set(&worker->mark);
-    while (lot_first(broker, &worker->key, &at)) {
-        GM_TRY(lot_return(broker, broker->ledger.lots[at]));
+    while (oldest_escrow_lot_find(broker, &worker->key, &at)) {
+        GM_TRY(escrow_lot_refund(broker, broker->ledger.lots[at]));
         GM_TRY(lot_remove(broker, at));
     }
     return GM_OK;

@@ -94,7 +94,7 @@ static enum gm_status payout_add(struct gm_broker *broker, struct gm_broker_work
     gm_leaf_put_payout(&leaf, ask->token);
     enum gm_status status = leaf.status;
     if (status == GM_OK)
-        status = gm_broker_leaf_add(broker, gm_buf_view(&leaf));
+        status = gm_broker_log_leaf_append(broker, gm_buf_view(&leaf));
     gm_buf_fini(&leaf);
     return status;
 }
@@ -200,7 +200,7 @@ static enum gm_status worker_settle(struct gm_broker *broker, struct gm_broker_w
 
 /* Settles all workers, at most once a day, so that the log's entry at the day's end matches what
    was settled. */
-static enum gm_status all_settle(struct gm_broker *broker)
+static enum gm_status all_payouts_settle(struct gm_broker *broker)
 {
     GM_TRY(gm_broker_ledger_tick(broker));
     if (broker->ledger.book.settled_day == broker->ledger.book.day)
@@ -214,7 +214,7 @@ static enum gm_status all_settle(struct gm_broker *broker)
     return GM_OK;
 }
 
-static void row_put(uint8_t *out, const struct gm_broker_account *account)
+static void account_row_encode(uint8_t *out, const struct gm_broker_account *account)
 {
     memcpy(out, account->row.account.bytes, GM_ACCOUNT_SIZE);
     gm_store_u64(out + GM_ACCOUNT_SIZE, (uint64_t)account->nano);
@@ -227,7 +227,7 @@ enum gm_status gm_broker_settle(struct gm_broker *broker, const struct gm_msg_se
     if (!gm_key_public_equal(&broker->event->peer, &broker->config.key->public_key))
         return gm_broker_refuse(broker, GM_REFUSED,
                                 "only the operator (the broker's own key) may settle");
-    GM_TRY(all_settle(broker));
+    GM_TRY(all_payouts_settle(broker));
     uint8_t *rows = gm_broker_out_room(broker->out, GM_SETTLED_ROWS * GM_SETTLED_BYTES);
     if (rows == NULL)
         return GM_NO_MEMORY;
@@ -236,7 +236,7 @@ enum gm_status gm_broker_settle(struct gm_broker *broker, const struct gm_msg_se
         const struct gm_broker_account *account = broker->ledger.accounts[i];
         if (account->row.account.bytes[0] == GM_ACCOUNT_CHAIN &&
             memcmp(account->row.account.bytes, ask->after, GM_ACCOUNT_SIZE) > 0)
-            row_put(rows + count++ * GM_SETTLED_BYTES, account);
+            account_row_encode(rows + count++ * GM_SETTLED_BYTES, account);
     }
     reply.settled.day = broker->ledger.book.day;
     reply.settled.rows = (struct gm_bytes){rows, count * GM_SETTLED_BYTES};

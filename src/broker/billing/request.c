@@ -34,7 +34,7 @@ static const uint8_t *id_of(const struct gm_message *message)
     }
 }
 
-static struct gm_request_id note_id(const struct gm_msg_credit *credit)
+static struct gm_request_id request_id_from_note(const struct gm_msg_credit *credit)
 {
     return gm_request_id_of_note(credit->key, credit->nano, credit->out != 0, credit->note);
 }
@@ -54,7 +54,7 @@ static enum gm_status arguments_hash(const struct gm_message *message, struct gm
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_WIRE_CONTROL_BYTES_MAX);
     if (message->type == GM_MESSAGE_CREDIT)
-        gm_buf_append(&bytes, note_id(&message->credit).bytes, GM_REQUEST_ID_BYTES);
+        gm_buf_append(&bytes, request_id_from_note(&message->credit).bytes, GM_REQUEST_ID_BYTES);
     const enum gm_status status = message->type == GM_MESSAGE_CREDIT
                                       ? bytes.status
                                       : gm_message_encode(message, features, &bytes);
@@ -112,12 +112,12 @@ static enum gm_status quota_check(struct gm_broker *broker, bool *refused)
 /* Finds whether an earlier version handled this id, since a retry may arrive after an upgrade. That
    version left only an order (ledger.h) without a sender, whereas this version's orders also have a
    request record under the operator's key. */
-static enum gm_status legacy_find(const struct gm_broker *broker,
-                                  const uint8_t id[static GM_ID_BYTES], bool *found)
+static enum gm_status legacy_request_find(const struct gm_broker *broker,
+                                          const uint8_t id[static GM_ID_BYTES], bool *found)
 {
     struct gm_broker_record record;
     *found = false;
-    if (!gm_broker_order_done(broker, id))
+    if (!gm_broker_order_is_recorded(broker, id))
         return GM_OK;
     GM_TRY(
         gm_broker_record_find(broker, request_key(&broker->config.key->public_key, id), &record));
@@ -141,7 +141,7 @@ enum gm_status gm_broker_request_replay(struct gm_broker *broker, const struct g
                                     "this id was already used with other arguments or for another "
                                     "command; nothing was booked now");
     } else if (event->message->type != GM_MESSAGE_SUBMIT) {
-        GM_TRY(legacy_find(broker, id, answered));
+        GM_TRY(legacy_request_find(broker, id, answered));
     }
     return *answered ? gm_broker_out_reply(broker->out, event->handle, done)
                      : quota_check(broker, answered);
@@ -154,8 +154,8 @@ enum gm_status gm_broker_request_record(struct gm_broker *broker)
     struct gm_hash hash;
     GM_TRY(arguments_hash(message, &hash));
     if (message->type == GM_MESSAGE_CREDIT && message->credit.note.size_bytes != 0)
-        GM_TRY(gm_broker_record_put(broker, request_key(sender, note_id(&message->credit).bytes),
-                                    hash.bytes));
+        GM_TRY(gm_broker_record_put(
+            broker, request_key(sender, request_id_from_note(&message->credit).bytes), hash.bytes));
     GM_TRY(gm_broker_record_put(broker, request_key(sender, id_of(message)), hash.bytes));
     return quota_use(broker);
 }

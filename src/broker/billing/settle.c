@@ -42,7 +42,7 @@ static const struct rule {
 
 static void escrow_release(const struct gm_broker *broker, struct gm_broker_worker *worker)
 {
-    if (gm_broker_unanswered_key(broker, &worker->key))
+    if (gm_broker_key_has_unanswered_audit(broker, &worker->key))
         return;
     gm_broker_escrow_release(&worker->escrow, broker->event->now.unix_ms);
     gm_broker_mark_set(&worker->mark);
@@ -56,8 +56,8 @@ void gm_broker_escrows_tick(struct gm_broker *broker)
     }
 }
 
-static void escrow_add(const struct gm_broker *broker, struct gm_broker_worker *worker,
-                       uint64_t flops, unsigned effects)
+static void accepted_work_escrow(const struct gm_broker *broker, struct gm_broker_worker *worker,
+                                 uint64_t flops, unsigned effects)
 {
     gm_broker_escrow_hold(&worker->escrow, flops, broker->event->now.unix_ms);
     worker->accepted++;
@@ -70,8 +70,9 @@ static void escrow_add(const struct gm_broker *broker, struct gm_broker_worker *
 
 /* Adds a lease's verified work to its key's trust. For a segment only the audited steps count, and
    those of a training segment were already counted when the job adopted it. */
-static void trust_add(const struct gm_broker_job *job, const struct gm_broker_lease *lease,
-                      struct gm_broker_worker *worker)
+static void verified_work_credit(const struct gm_broker_job *job,
+                                 const struct gm_broker_lease *lease,
+                                 struct gm_broker_worker *worker)
 {
     const struct gm_broker_segment *segment = lease->segment;
     if (segment == NULL) {
@@ -106,9 +107,9 @@ static enum gm_status worker_pay(struct gm_broker *broker, struct gm_broker_job 
     broker->counts.accepted++;
     broker->counts.accepted_flops += (double)flops;
     if (effects & TRUST)
-        trust_add(job, lease, worker);
+        verified_work_credit(job, lease, worker);
     if (effects & ESCROW) {
-        escrow_add(broker, worker, flops, effects);
+        accepted_work_escrow(broker, worker, flops, effects);
         weight_add(broker, job, lease, worker);
     }
     if (effects & TALLY) {
@@ -133,7 +134,7 @@ static bool is_payable(const struct gm_broker *broker, const struct gm_broker_jo
     const bool rerun = lease->segment != NULL && lease->segment->plan.purpose == GM_SEGMENT_DISPUTE;
     return !broker->restored.pending &&
            gm_broker_budget_affords(broker, job, gm_broker_lease_flops(job, lease), lease->price) &&
-           (!rerun || gm_broker_budget_lack_nano(broker, job) == 0);
+           (!rerun || gm_broker_budget_shortfall_nano(broker, job) == 0);
 }
 
 enum gm_status gm_broker_lease_settle(struct gm_broker *broker, struct gm_broker_lease *lease,
@@ -164,6 +165,7 @@ enum gm_status gm_broker_lease_settle(struct gm_broker *broker, struct gm_broker
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
     if (peer != NULL)
         peer->slots[lease->slot].failures = (struct gm_broker_failures){.count = 0};
-    return gm_broker_is_house(broker, &lease->key) ? gm_broker_trusted_charge(broker, job, lease)
-                                                   : worker_pay(broker, job, lease, rule.effects);
+    return gm_broker_is_house(broker, &lease->key)
+               ? gm_broker_trusted_work_charge(broker, job, lease)
+               : worker_pay(broker, job, lease, rule.effects);
 }

@@ -141,8 +141,9 @@ struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, u
         burnt, gm_u64_min(back, gm_u64_min(gm_u64_min(burnt, fee - burnt), fee / 2))};
 }
 
-struct gm_broker_fee gm_broker_fee_take(struct gm_broker *broker, struct gm_broker_worker *worker,
-                                        uint64_t fee, uint64_t freed, uint64_t held)
+struct gm_broker_fee gm_broker_release_fee_split(struct gm_broker *broker,
+                                                 struct gm_broker_worker *worker, uint64_t fee,
+                                                 uint64_t freed, uint64_t held)
 {
     const uint64_t wanted = proportional_share(worker->stake.wanted_nano, freed, held);
     const uint64_t there = gm_broker_balance(broker, stake_of(worker));
@@ -235,7 +236,7 @@ static enum gm_status debt_pay(struct gm_broker *broker, const struct gm_broker_
 {
     struct gm_broker_job *job = gm_broker_job_find(broker, &debt->job);
     const bool runs = job != NULL && job->state == GM_JOB_RUNNING;
-    gm_broker_budget_repaid(job, nano);
+    gm_broker_budget_repayment_add(job, nano);
     return gm_broker_credits_move(broker, GM_POSTING_AMENDS, stake_of(worker),
                                   runs ? gm_account_make(GM_ACCOUNT_JOB, debt->job.bytes)
                                        : gm_broker_account_free(broker, &debt->owner),

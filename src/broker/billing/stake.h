@@ -27,8 +27,9 @@ struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, u
                                          uint64_t wanted);
 /* Splits the fee on `freed` nano-credits that leave the worker's escrow now. `held` is the escrow
    before that release. */
-struct gm_broker_fee gm_broker_fee_take(struct gm_broker *broker, struct gm_broker_worker *worker,
-                                        uint64_t fee, uint64_t freed, uint64_t held);
+struct gm_broker_fee gm_broker_release_fee_split(struct gm_broker *broker,
+                                                 struct gm_broker_worker *worker, uint64_t fee,
+                                                 uint64_t freed, uint64_t held);
 /* Records how much of the pay `nano` earns the rebate for demand, which needs a `price` above the
    base price of the broker's terms. */
 void gm_broker_demand_rebate_add(const struct gm_broker *broker, struct gm_broker_worker *worker,

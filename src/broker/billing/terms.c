@@ -73,14 +73,14 @@ enum gm_status gm_broker_terms_restore(struct gm_broker *broker, struct gm_error
     return GM_OK;
 }
 
-static enum gm_status leaf_add(struct gm_broker *broker, struct gm_bytes token)
+static enum gm_status terms_append_to_log(struct gm_broker *broker, struct gm_bytes token)
 {
     struct gm_buf leaf;
     gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
     gm_leaf_put_terms(&leaf, token);
     enum gm_status status = leaf.status;
     if (status == GM_OK)
-        status = gm_broker_leaf_add(broker, gm_buf_view(&leaf));
+        status = gm_broker_log_leaf_append(broker, gm_buf_view(&leaf));
     gm_buf_fini(&leaf);
     return status;
 }
@@ -94,7 +94,7 @@ static enum gm_status terms_sign(const struct gm_broker *broker, const struct gm
     return gm_terms_token_sign(&token, broker->config.key, out, NULL);
 }
 
-static void assents_drop(struct gm_broker *broker)
+static void operator_approvals_clear(struct gm_broker *broker)
 {
     while (broker->ledger.book.assent_count > 0)
         gm_broker_text_fini(&broker->ledger.book.assents[--broker->ledger.book.assent_count]);
@@ -108,14 +108,14 @@ static enum gm_status terms_announce(struct gm_broker *broker, const struct gm_t
 {
     struct gm_buf token;
     for (size_t i = 0; i < broker->ledger.book.assent_count; i++)
-        GM_TRY(leaf_add(broker, gm_broker_text_view(&broker->ledger.book.assents[i])));
+        GM_TRY(terms_append_to_log(broker, gm_broker_text_view(&broker->ledger.book.assents[i])));
     enum gm_status status = terms_sign(broker, terms, from_s, &token);
     if (status == GM_OK)
         status = gm_broker_text_set(&broker->ledger.book.terms_next, gm_buf_view(&token));
     if (status == GM_OK)
-        status = leaf_add(broker, gm_buf_view(&token));
+        status = terms_append_to_log(broker, gm_buf_view(&token));
     gm_buf_fini(&token);
-    assents_drop(broker);
+    operator_approvals_clear(broker);
     return status;
 }
 
@@ -152,8 +152,9 @@ static enum gm_status newest_terms_read(const struct gm_broker *broker, struct g
 
 /* Counts the operators' signatures that are still needed before the terms `wanted` can replace
    `newest`. */
-static enum gm_status assents_lacking(const struct gm_broker *broker, const struct gm_terms *newest,
-                                      const struct gm_terms *wanted, uint64_t *lacking)
+static enum gm_status missing_approvals_count(const struct gm_broker *broker,
+                                              const struct gm_terms *newest,
+                                              const struct gm_terms *wanted, uint64_t *lacking)
 {
     struct gm_terms_token signed_by[GM_TERMS_OPERATORS_MAX];
     for (size_t i = 0; i < broker->ledger.book.assent_count; i++)
@@ -201,7 +202,7 @@ static enum gm_status stale_signatures_drop(struct gm_broker *broker, const stru
         return GM_OK;
     GM_TRY(terms_read(&broker->ledger.book.assents[0], &first));
     if (!gm_terms_equal(&first.terms, wanted)) {
-        assents_drop(broker);
+        operator_approvals_clear(broker);
         broker->ledger.book.dirty = true;
     }
     return GM_OK;
@@ -220,7 +221,7 @@ enum gm_status gm_broker_terms_tick(struct gm_broker *broker)
     GM_TRY(newest_terms_read(broker, &newest));
     const bool changes = begins || !gm_terms_equal(&wanted, &newest.terms);
     if (changes)
-        GM_TRY(assents_lacking(broker, &newest.terms, &wanted, &lacking));
+        GM_TRY(missing_approvals_count(broker, &newest.terms, &wanted, &lacking));
     if (lacking > 0)
         GM_TRY(missing_signatures_warn(broker, lacking));
     else if (changes)
@@ -241,7 +242,7 @@ enum gm_status gm_broker_proposed_ask(struct gm_broker *broker)
     struct gm_terms_token newest;
     struct gm_buf token;
     GM_TRY(newest_terms_read(broker, &newest));
-    GM_TRY(assents_lacking(broker, &newest.terms, &wanted, &reply.proposed.lacking));
+    GM_TRY(missing_approvals_count(broker, &newest.terms, &wanted, &reply.proposed.lacking));
     if (reply.proposed.lacking == 0 || gm_terms_equal(&wanted, &newest.terms))
         return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
     enum gm_status status = terms_sign(broker, &wanted, 0, &token);

@@ -12,8 +12,8 @@
 #include "broker/state/table.h"
 
 /* Returns the bytes left in the allowance, a leaky bucket that drains at the daily rate. */
-static uint64_t left_bytes(const struct gm_broker *broker, const struct gm_broker_allowance *used,
-                           uint64_t mono_ms)
+static uint64_t allowance_left_bytes(const struct gm_broker *broker,
+                                     const struct gm_broker_allowance *used, uint64_t mono_ms)
 {
     const uint64_t day_bytes = broker->config.quotas.base_bytes_per_day;
     const uint64_t passed_ms = mono_ms > used->mono_ms ? mono_ms - used->mono_ms : 0;
@@ -28,7 +28,7 @@ static enum gm_status allowance_spend(const struct gm_broker *broker,
                                       uint64_t mono_ms, const char *verb, struct gm_error *err)
 {
     const uint64_t day_bytes = broker->config.quotas.base_bytes_per_day;
-    const uint64_t left = left_bytes(broker, used, mono_ms);
+    const uint64_t left = allowance_left_bytes(broker, used, mono_ms);
     char size[GM_TEXT_SIZE_CHARS];
     if (size_bytes > left)
         return gm_error_set(err, GM_LIMIT,
@@ -74,8 +74,8 @@ static bool is_base_of(const struct gm_broker_job *job, const struct gm_hash *ro
 
 /* Whether `root` is part of a job's base model, and the key reads it as a worker on probation for
    that job or as the job's owner. */
-static bool reads_base(const struct gm_broker *broker, const struct gm_key_public *key,
-                       const struct gm_hash *root)
+static bool is_metered_base_read(const struct gm_broker *broker, const struct gm_key_public *key,
+                                 const struct gm_hash *root)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
     for (size_t i = 0; i < own.count; i++) {
@@ -94,15 +94,16 @@ enum gm_status gm_broker_base_send(struct gm_broker *broker, const struct gm_key
                                    const struct gm_hash *root, uint64_t size_bytes,
                                    uint64_t mono_ms, struct gm_error *err)
 {
-    if (is_exempt_from_allowance(broker, key) || !reads_base(broker, key, root))
+    if (is_exempt_from_allowance(broker, key) || !is_metered_base_read(broker, key, root))
         return GM_OK;
     return allowance_spend(broker, &broker->bases_sent, size_bytes, mono_ms, "sends", err);
 }
 
-bool gm_broker_base_withheld(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             const struct gm_broker_parked *request)
+bool gm_broker_is_base_over_quota(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_parked *request)
 {
-    const uint64_t left = left_bytes(broker, &broker->bases_sent, broker->event->now.mono_ms);
+    const uint64_t left =
+        allowance_left_bytes(broker, &broker->bases_sent, broker->event->now.mono_ms);
     return job->sizes.frozen_bytes > left && !(request->has_hub && job->base.named) &&
            !gm_broker_has_model(gm_broker_peer_find(broker, &request->key), job) &&
            !gm_broker_is_established(broker, job, &request->key) &&

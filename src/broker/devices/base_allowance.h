@@ -11,7 +11,7 @@
 
 /* Whether the broker would have to send the job's base model to the slot, and the allowance does
    not cover that. A worker that holds the model, or can get it from a hub, needs no allowance. */
-bool gm_broker_base_withheld(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             const struct gm_broker_parked *request);
+bool gm_broker_is_base_over_quota(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_parked *request);
 
 #endif

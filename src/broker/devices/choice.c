@@ -63,8 +63,8 @@ bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_brok
         .memory_bytes = request->memory_bytes,
         .room = {(features & GM_FEATURE_RECOMPUTE) != 0, request->host_memory_bytes},
         .segment_bytes = request->segment_bytes,
-        .flops_per_s = gm_broker_pace(broker, job, &request->key, request->slot)};
-    if (!gm_fit_segment(&job->sizes, &offer) || (worker != NULL && worker->banned) ||
+        .flops_per_s = gm_broker_slot_rate(broker, job, &request->key, request->slot)};
+    if (!gm_fit_offer_can_run_segment(&job->sizes, &offer) || (worker != NULL && worker->banned) ||
         gm_broker_unpaid_declined(broker, job, request) ||
         (!request->house && gm_broker_segment_price(broker, job) < request->price_min))
         return false;
@@ -80,8 +80,9 @@ bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_brok
     return true;
 }
 
-uint64_t gm_broker_segment_trust(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 const struct gm_key_public *key)
+uint64_t gm_broker_verified_shard_count(const struct gm_broker *broker,
+                                        const struct gm_broker_job *job,
+                                        const struct gm_key_public *key)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
     const uint64_t flops = job->sizes.audit_flops;
@@ -92,21 +93,21 @@ bool gm_broker_is_established(const struct gm_broker *broker, const struct gm_br
                               const struct gm_key_public *key)
 {
     return gm_broker_is_house(broker, key) || broker->config.audit_samples == 0 ||
-           gm_broker_segment_trust(broker, job, key) >= GM_AUDIT_PROBATION;
+           gm_broker_verified_shard_count(broker, job, key) >= GM_AUDIT_PROBATION;
 }
 
-bool gm_broker_pace_known(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct gm_key_public *key, uint32_t slot)
+bool gm_broker_has_measured_speed(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_key_public *key, uint32_t slot)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     return peer != NULL &&
            gm_hash_equal(&peer->slots[slot].pace.program, &job->recipe.gradient_program);
 }
 
-double gm_broker_pace(const struct gm_broker *broker, const struct gm_broker_job *job,
-                      const struct gm_key_public *key, uint32_t slot)
+double gm_broker_slot_rate(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_key_public *key, uint32_t slot)
 {
-    return gm_broker_pace_known(broker, job, key, slot)
+    return gm_broker_has_measured_speed(broker, job, key, slot)
                ? gm_broker_peer_find(broker, key)->slots[slot].pace.flops_per_s
                : (double)gm_broker_rate_claimed(broker, key, slot, job->recipe.profile);
 }
@@ -124,7 +125,7 @@ double gm_broker_provider_shard_ms(const struct gm_broker *broker, const struct 
                                    const struct gm_broker_parked *request)
 {
     const uint64_t flops = gm_u64_max(1, job->sizes.flops[GM_TASK_GRADIENT]);
-    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
+    const double rate = gm_broker_slot_rate(broker, job, &request->key, request->slot);
     if (request->house || rate == 0 || gm_broker_segment_price(broker, job) < request->price_min ||
         gm_broker_unpaid_declined(broker, job, request) ||
         (gm_profile_is_exact(job->recipe.profile) &&
@@ -172,8 +173,8 @@ bool gm_broker_replay_fits(const struct gm_broker *broker, const struct gm_broke
         (double)gm_broker_segment_flops(job, segment) / gm_broker_run_speedup(broker, job, segment);
     return flops_per_s >= 0 &&
            gm_fit_replay_is_timely(flops_per_s,
-                                   gm_broker_pace(broker, job, &lease->key, lease->slot), flops,
-                                   broker->config.segment_ms);
+                                   gm_broker_slot_rate(broker, job, &lease->key, lease->slot),
+                                   flops, broker->config.segment_ms);
 }
 
 /* ---- all slots ---- */
@@ -210,7 +211,7 @@ static struct gm_mode_device device_describe(const struct gm_broker *broker,
         .uploads_slowly = lack == GM_BROKER_LACKS_LINE,
         .fits_segments =
             gm_segment_suits(&job->recipe) && gm_broker_segment_fits(broker, job, request),
-        .flops_per_s = gm_broker_pace(broker, job, &request->key, request->slot),
+        .flops_per_s = gm_broker_slot_rate(broker, job, &request->key, request->slot),
         .upload_ms = gm_broker_upload_ms(broker, &request->key, request->slot,
                                          job->sizes.upload_bytes[GM_TASK_GRADIENT])};
 }
@@ -247,8 +248,8 @@ static void segment_supply_add(const struct gm_broker *broker, struct gm_broker_
     supply->others += !gm_key_public_equal(&request->key, &job->segments.suspect);
     const bool claimed = gm_broker_divergence_claimed(job);
     /* A key that cannot take the next step is not counted, or others would be held back for it. */
-    if (gm_broker_has_twin_at(job, request, job->step) ||
-        (claimed && !gm_broker_may_test_claim(broker, job, &request->key)))
+    if (gm_broker_requester_replays_step(job, request, job->step) ||
+        (claimed && !gm_broker_may_test_nan_claim(broker, job, &request->key)))
         return;
     supply->claim_testers += claimed;
     const bool proven = gm_broker_is_established(broker, job, &request->key);
@@ -282,7 +283,7 @@ static void shard_supply_add(const struct gm_broker *broker, struct gm_broker_jo
         *least_ms = ms;
 }
 
-static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
+static void job_capacity_update(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const uint64_t now = broker->event->now.mono_ms;
     struct gm_broker_job_supply *supply = &job->segments.supply;
@@ -313,7 +314,7 @@ static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
     supply->replayable = gm_mode_is_replayable(capacity, broker->config.lease_ms_min);
     const struct gm_recipe owing =
         gm_audit_recipe_owing(&job->recipe, gm_broker_owed_ppm(broker, job, false));
-    supply->shards_ms = gm_mode_shards_ms(capacity, &owing);
+    supply->shards_ms = gm_mode_sharded_step_ms(capacity, &owing);
     if (capacity->shard_flops_per_s > 0)
         supply->alone_ms = (double)job->sizes.cost.step_flops * 1000 / capacity->shard_flops_per_s;
     supply->mode = gm_mode_choose(&(struct gm_mode_facts){
@@ -343,7 +344,7 @@ void gm_broker_supplies_update(struct gm_broker *broker)
             (supply->mono_ms == 0 ||
              broker->event->now.mono_ms - supply->mono_ms >= SUPPLY_MS + size / 10 ||
              (supply->serial != broker->offers_serial && size <= SMALL_MARKET)))
-            supply_update(broker, job);
+            job_capacity_update(broker, job);
     }
 }
 
@@ -399,7 +400,7 @@ bool gm_broker_choice_warns(struct gm_broker *broker, struct gm_broker_job *job,
 {
     const struct gm_broker_job_supply *supply = &job->segments.supply;
     char why[GM_WIRE_TEXT_MAX];
-    supply_update(broker, job);
+    job_capacity_update(broker, job);
     if (job->segments.chosen ||
         !gm_mode_is_wasteful(supply->shards_ms, supply->alone_ms, job->recipe.step_count))
         return false;

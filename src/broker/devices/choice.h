@@ -45,8 +45,9 @@ bool gm_broker_second_run_affordable(const struct gm_broker *broker,
 bool gm_broker_replay_fits(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_broker_segment *segment, double flops_per_s);
 /* Returns the key's verified work, in units of one shard of the job. */
-uint64_t gm_broker_segment_trust(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 const struct gm_key_public *key);
+uint64_t gm_broker_verified_shard_count(const struct gm_broker *broker,
+                                        const struct gm_broker_job *job,
+                                        const struct gm_key_public *key);
 /* Whether the key has enough verified work to be past probation for the job. A trusted worker
    always is, and so is every key if audits are off. */
 bool gm_broker_is_established(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -54,11 +55,11 @@ bool gm_broker_is_established(const struct gm_broker *broker, const struct gm_br
 
 /* Returns the slot's throughput in FLOP/s without transfers, or 0 if it is unknown. A measurement
    on the job's model is preferred to the slot's benchmark. */
-double gm_broker_pace(const struct gm_broker *broker, const struct gm_broker_job *job,
-                      const struct gm_key_public *key, uint32_t slot);
+double gm_broker_slot_rate(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_key_public *key, uint32_t slot);
 /* Whether the slot's throughput was measured on the job's model. */
-bool gm_broker_pace_known(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct gm_key_public *key, uint32_t slot);
+bool gm_broker_has_measured_speed(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_key_public *key, uint32_t slot);
 /* Records that the lease's device computed `flops` operations in `took_ms`. */
 void gm_broker_pace_note(struct gm_broker *broker, const struct gm_broker_job *job,
                          const struct gm_broker_lease *lease, uint64_t flops, double took_ms);

@@ -23,8 +23,8 @@ static struct gm_broker_cached *cached_jobs_of(const struct gm_broker *broker,
 
 /* Returns the bytes that the job adds to a disk that holds `others`. The jobs of a hyperparameter
    sweep share most of their data. */
-static uint64_t added_bytes(const struct gm_broker_job *job,
-                            const struct gm_broker_job *const *others, size_t count)
+static uint64_t extra_disk_bytes(const struct gm_broker_job *job,
+                                 const struct gm_broker_job *const *others, size_t count)
 {
     uint64_t data_bytes = job->sizes.data_bytes, base_bytes = job->sizes.frozen_bytes;
     for (size_t i = 0; i < count; i++) {
@@ -39,17 +39,17 @@ static uint64_t added_bytes(const struct gm_broker_job *job,
 }
 
 /* Returns, as a bit set, the cached jobs that `job` would evict from the disk, oldest first. */
-static uint32_t evicted_set(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_cached *cached, uint64_t disk_bytes)
+static uint32_t evicted_jobs_mask(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_cached *cached, uint64_t disk_bytes)
 {
     const struct gm_broker_job *kept[GM_BROKER_CACHED_JOBS + 1] = {job};
-    uint64_t used_bytes = added_bytes(job, kept, 0);
+    uint64_t used_bytes = extra_disk_bytes(job, kept, 0);
     uint32_t evicted = 0;
     for (size_t i = 0, count = 1; i < GM_BROKER_CACHED_JOBS; i++) {
         const struct gm_broker_job *other = gm_broker_job_find(broker, &cached[i].job);
         if (other == NULL || !other->loaded || gm_broker_job_over(other))
             continue;
-        const uint64_t bytes = added_bytes(other, kept, count);
+        const uint64_t bytes = extra_disk_bytes(other, kept, count);
         used_bytes += bytes;
         kept[count++] = other;
         evicted |= (uint32_t)(bytes > 0 && used_bytes > disk_bytes) << i;
@@ -75,7 +75,7 @@ bool gm_broker_disk_is_taken(const struct gm_broker *broker, const struct gm_bro
     const struct gm_broker_cached *cached = cached_jobs_of(broker, request);
     if (cached == NULL || job->recipe.site_count > 0)
         return false;
-    const uint32_t evicted = evicted_set(broker, job, cached, request->disk_bytes);
+    const uint32_t evicted = evicted_jobs_mask(broker, job, cached, request->disk_bytes);
     for (size_t i = 0; i < GM_BROKER_CACHED_JOBS; i++) {
         if ((evicted >> i & 1) != 0 && broker->event->now.mono_ms < cached[i].until_mono_ms &&
             is_in_use(broker, &request->key, &cached[i]))
@@ -84,9 +84,9 @@ bool gm_broker_disk_is_taken(const struct gm_broker *broker, const struct gm_bro
     return false;
 }
 
-static uint64_t turn_ms(const struct gm_broker *broker, const struct gm_broker_job *job)
+static uint64_t disk_time_slice_ms(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    const uint64_t download_ms = added_bytes(job, NULL, 0) / GM_SPEED_HOME_DOWN_BYTES_PER_MS;
+    const uint64_t download_ms = extra_disk_bytes(job, NULL, 0) / GM_SPEED_HOME_DOWN_BYTES_PER_MS;
     return gm_u64_max(broker->config.segment_ms, TURN_DOWNLOADS * download_ms);
 }
 
@@ -97,9 +97,11 @@ void gm_broker_disk_note(struct gm_broker *broker, const struct gm_broker_job *j
     struct gm_broker_cached *cached = cached_jobs_of(broker, request);
     if (cached == NULL)
         return;
-    const uint32_t evicted = evicted_set(broker, job, cached, request->disk_bytes);
+    const uint32_t evicted = evicted_jobs_mask(broker, job, cached, request->disk_bytes);
     struct gm_broker_cached next[GM_BROKER_CACHED_JOBS] = {
-        {.job = job->id, .leased_mono_ms = now_ms, .until_mono_ms = now_ms + turn_ms(broker, job)}};
+        {.job = job->id,
+         .leased_mono_ms = now_ms,
+         .until_mono_ms = now_ms + disk_time_slice_ms(broker, job)}};
     for (size_t i = 0, count = 1; i < GM_BROKER_CACHED_JOBS; i++) {
         if (gm_broker_id_equal(&cached[i].job, &job->id))
             next[0].until_mono_ms = cached[i].until_mono_ms;

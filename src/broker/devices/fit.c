@@ -115,7 +115,7 @@ enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct
     const bool on_data = kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE;
     if (on_data && !gm_broker_disk_holds(request->disk_bytes, job->sizes.data_bytes))
         return GM_BROKER_LACKS_DISK;
-    if (on_data && gm_broker_base_withheld(broker, job, request))
+    if (on_data && gm_broker_is_base_over_quota(broker, job, request))
         return GM_BROKER_LACKS_BASE;
     return gm_broker_uplink_short(broker, job, kind, request, &waits) ? GM_BROKER_LACKS_LINE
                                                                       : GM_BROKER_LACKS_NOTHING;
@@ -132,8 +132,8 @@ bool gm_broker_has_model(const struct gm_broker_peer *peer, const struct gm_brok
     return false;
 }
 
-void gm_broker_model_note(struct gm_broker_peer *peer, const struct gm_broker_job *job,
-                          enum gm_task_kind kind)
+void gm_broker_cached_model_record(struct gm_broker_peer *peer, const struct gm_broker_job *job,
+                                   enum gm_task_kind kind)
 {
     size_t at = 0;
     if (gm_graph_frozen_count(&job->recipe, kind) == 0)
@@ -206,9 +206,10 @@ static void lack_reason_write(const struct gm_broker *broker,
 }
 
 /* Writes why the slot cannot take the job's segments. */
-static void segment_lack_text(const struct gm_broker *broker,
-                              const struct gm_broker_parked *request,
-                              const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+static void segment_misfit_reason(const struct gm_broker *broker,
+                                  const struct gm_broker_parked *request,
+                                  const struct gm_broker_job *job,
+                                  char out[static GM_WIRE_TEXT_MAX])
 {
     static const char *const begin = "no ready task fits this worker; a job runs in segments";
     const size_t size = GM_WIRE_TEXT_MAX;
@@ -266,7 +267,7 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
                      "no paid task is ready; there is unpaid work, which --paid-only declines");
         else if (least_bytes == UINT64_MAX && job->segments.chosen && !trusted &&
                  !gm_broker_segment_fits(broker, job, request))
-            segment_lack_text(broker, request, job, out);
+            segment_misfit_reason(broker, request, job, out);
         else if (least_bytes == UINT64_MAX && gm_broker_disk_is_taken(broker, job, request))
             snprintf(out, GM_WIRE_TEXT_MAX,
                      "no task is ready; jobs that do not fit its --disk together take turns");

@@ -50,8 +50,8 @@ bool gm_broker_needs_hello(const struct gm_broker *broker, const struct gm_broke
    say so, and is taken to hold those that it was given last. */
 bool gm_broker_has_model(const struct gm_broker_peer *peer, const struct gm_broker_job *job);
 /* Records that the worker gets the job's frozen weights, if a task of this kind uses them. */
-void gm_broker_model_note(struct gm_broker_peer *peer, const struct gm_broker_job *job,
-                          enum gm_task_kind kind);
+void gm_broker_cached_model_record(struct gm_broker_peer *peer, const struct gm_broker_job *job,
+                                   enum gm_task_kind kind);
 /* Writes why the request gets no task. The set of ready tasks changes every second, so the text
    considers all kinds of task that the running jobs have for such a slot. */
 void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_parked *request,

@@ -38,8 +38,9 @@ uint32_t gm_broker_group_count(const struct gm_broker *broker, const struct gm_b
 }
 
 /* Counts the segments that the other slots of the group run on at least so many devices. */
-static uint32_t runs_count(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                           uint32_t slot, uint32_t devices)
+static uint32_t group_segment_count(const struct gm_broker *broker,
+                                    const struct gm_broker_peer *peer, uint32_t slot,
+                                    uint32_t devices)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, &peer->key);
     uint32_t count = 0;
@@ -55,7 +56,7 @@ static uint32_t runs_count(const struct gm_broker *broker, const struct gm_broke
 bool gm_broker_group_is_at_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                                 uint32_t slot)
 {
-    return runs_count(broker, peer, slot, 2) > 0;
+    return group_segment_count(broker, peer, slot, 2) > 0;
 }
 
 /* ---- speedup from several devices ---- */
@@ -74,21 +75,21 @@ static bool has_faulty_device(const struct gm_broker_peer *peer)
 static double slot_speedup(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_broker_peer *peer, uint32_t slot, double gain_max)
 {
-    uint32_t devices =
-        gm_broker_group_count(broker, peer, slot) / (1 + runs_count(broker, peer, slot, 0));
+    uint32_t devices = gm_broker_group_count(broker, peer, slot) /
+                       (1 + group_segment_count(broker, peer, slot, 0));
     if (peer->group_shown != 0 && peer->group_shown < devices)
         devices = peer->group_shown;
     if (has_faulty_device(peer))
         return 1;
     const struct gm_group_step step = gm_group_step_make(
-        &job->recipe, &job->sizes, gm_broker_pace(broker, job, &peer->key, slot));
+        &job->recipe, &job->sizes, gm_broker_slot_rate(broker, job, &peer->key, slot));
     return gm_group_speedup(&step, gm_group_size(&step, devices, gain_max));
 }
 
 /* Returns the key that repeats the steps of the worker `first` to check them, as far as that is
    known. */
-static const struct gm_key_public *twin_key(const struct gm_broker_job *job,
-                                            const struct gm_key_public *first)
+static const struct gm_key_public *checker_key_of(const struct gm_broker_job *job,
+                                                  const struct gm_key_public *first)
 {
     for (size_t i = job->segments.count; i-- > 0;) {
         const struct gm_broker_segment *run = job->segments.at[i];
@@ -107,14 +108,14 @@ static double useful_speedup_max(const struct gm_broker *broker, const struct gm
     if (job->recipe.replicate_ppm != GM_PPM || !gm_broker_unit(job)->chained ||
         gm_broker_is_house(broker, key))
         return INFINITY;
-    const struct gm_broker_peer *twin = gm_broker_peer_find(broker, twin_key(job, key));
+    const struct gm_broker_peer *twin = gm_broker_peer_find(broker, checker_key_of(job, key));
     double twin_rate = 0;
     for (uint32_t i = 0; twin != NULL && i < GM_SLOTS_MAX; i++) {
         if (is_connected(broker, twin, i))
-            twin_rate = fmax(twin_rate, gm_broker_pace(broker, job, &twin->key, i) *
+            twin_rate = fmax(twin_rate, gm_broker_slot_rate(broker, job, &twin->key, i) *
                                             slot_speedup(broker, job, twin, i, INFINITY));
     }
-    return gm_group_speedup_max_with_twin(gm_broker_pace(broker, job, key, slot), twin_rate);
+    return gm_group_speedup_max_with_twin(gm_broker_slot_rate(broker, job, key, slot), twin_rate);
 }
 
 double gm_broker_group_speedup(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -134,7 +135,7 @@ static struct gm_group_step run_group_step_make(const struct gm_broker *broker,
                                                 const struct gm_broker_segment *run)
 {
     return gm_group_step_make(&job->recipe, &job->sizes,
-                              gm_broker_pace(broker, job, &run->lease->key, run->lease->slot));
+                              gm_broker_slot_rate(broker, job, &run->lease->key, run->lease->slot));
 }
 
 double gm_broker_run_speedup(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -151,7 +152,7 @@ struct gm_group_use gm_broker_run_group_use(const struct gm_broker *broker,
                                             const struct gm_broker_segment *run, uint32_t offered)
 {
     const struct gm_group_step step = run_group_step_make(broker, job, run);
-    return gm_group_use_make(
+    return gm_group_device_usage_estimate(
         &job->recipe, &step, offered,
         run->plan.purpose == GM_SEGMENT_TRAIN
             ? useful_speedup_max(broker, job, &run->lease->key, run->lease->slot)
@@ -173,8 +174,8 @@ uint32_t gm_broker_run_devices_max(const struct gm_broker *broker,
 
 /* A segment's first step says nothing about the group's size, since it may load the base model and
    then runs on one device. */
-void gm_broker_run_devices_note(struct gm_broker *broker, struct gm_broker_segment *run,
-                                uint32_t devices)
+void gm_broker_run_devices_record(struct gm_broker *broker, struct gm_broker_segment *run,
+                                  uint32_t devices)
 {
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &run->lease->key);
     run->device_count = devices;

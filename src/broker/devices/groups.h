@@ -35,7 +35,7 @@ uint32_t gm_broker_run_devices_max(const struct gm_broker *broker,
                                    const struct gm_broker_segment *run);
 
 /* Records how many devices have computed the run's newest step. */
-void gm_broker_run_devices_note(struct gm_broker *broker, struct gm_broker_segment *run,
-                                uint32_t devices);
+void gm_broker_run_devices_record(struct gm_broker *broker, struct gm_broker_segment *run,
+                                  uint32_t devices);
 
 #endif

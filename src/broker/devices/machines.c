@@ -113,7 +113,7 @@ const char *gm_broker_lease_halt(const struct gm_broker *broker,
 
 /* ---- a key's machines ---- */
 
-static void state_join(struct gm_machine_state *whole, struct gm_machine_state part)
+static void machine_state_merge(struct gm_machine_state *whole, struct gm_machine_state part)
 {
     if (whole->activity == GM_ACTIVITY_UNKNOWN || part.activity < whole->activity)
         *whole = (struct gm_machine_state){part.activity, part.why, part.label, false};
@@ -129,7 +129,7 @@ static void reported_machines_add(const struct gm_broker *broker, const struct g
                                            machine->label, false};
         for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
             if (machine->slots[slot] != GM_ACTIVITY_UNKNOWN)
-                state_join(state, state_of(broker, peer, machine, slot, mono_ms));
+                machine_state_merge(state, state_of(broker, peer, machine, slot, mono_ms));
         }
     }
 }
@@ -154,7 +154,7 @@ static void unreported_machines_add(const struct gm_broker *broker,
             continue;
         if (*state == NULL)
             *state = &out->at[out->count++];
-        state_join(*state, state_of(broker, peer, NULL, slot, mono_ms));
+        machine_state_merge(*state, state_of(broker, peer, NULL, slot, mono_ms));
     }
 }
 
@@ -185,7 +185,7 @@ struct gm_broker_machines gm_broker_machines_of(const struct gm_broker *broker,
         unreported_machines_add(broker, peer, mono_ms, &all);
     }
     for (size_t i = 0; i < all.count; i++)
-        state_join(&all.whole, all.at[i]);
+        machine_state_merge(&all.whole, all.at[i]);
     all.whole.label = presence->label;
     if (all.count <= 1 && all.whole.activity == GM_ACTIVITY_GONE) {
         all.at[0] = all.whole;
@@ -269,8 +269,8 @@ static void unreported_devices_assign(const struct gm_broker *broker,
     }
 }
 
-void gm_broker_machine_leave(const struct gm_broker *broker, struct gm_broker_peer *peer,
-                             const struct gm_msg_trouble *farewell)
+void gm_broker_machine_exit_record(const struct gm_broker *broker, struct gm_broker_peer *peer,
+                                   const struct gm_msg_trouble *farewell)
 {
     if (farewell->machine == 0)
         return;

@@ -43,7 +43,7 @@ struct gm_broker_machines gm_broker_machines_of(const struct gm_broker *broker,
 
 void gm_broker_machine_note(const struct gm_broker *broker, struct gm_broker_peer *peer,
                             const struct gm_msg_presence *report);
-void gm_broker_machine_leave(const struct gm_broker *broker, struct gm_broker_peer *peer,
-                             const struct gm_msg_trouble *farewell);
+void gm_broker_machine_exit_record(const struct gm_broker *broker, struct gm_broker_peer *peer,
+                                   const struct gm_msg_trouble *farewell);
 
 #endif

@@ -28,8 +28,8 @@ const struct gm_broker_presence *gm_broker_presence_of(const struct gm_broker *b
 
 /* Returns how many devices compute the slot's lease. A segment counts as 0 until its first step is
    done, since it mostly downloads until then. */
-static uint32_t computing_count(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                                uint32_t slot)
+static uint32_t busy_device_count(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                                  uint32_t slot)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, &peer->key);
     for (size_t i = 0; i < own.count && !gm_broker_slot_keeps_failing(&peer->slots[slot]); i++) {
@@ -53,7 +53,8 @@ struct sample {
     char label[GM_BROKER_LABELS_SIZE];
 };
 
-static struct sample sample_take(const struct gm_broker *broker, const struct gm_broker_peer *peer)
+static struct sample presence_measure(const struct gm_broker *broker,
+                                      const struct gm_broker_peer *peer)
 {
     struct sample sample = {.label = ""};
     const uint64_t now_ms = broker->event->now.mono_ms;
@@ -64,7 +65,7 @@ static struct sample sample_take(const struct gm_broker *broker, const struct gm
             continue;
         const double speed = (double)peer->slots[i].flops_claimed + 1;
         sample.connected += speed;
-        sample.computing += computing_count(broker, peer, i) * speed;
+        sample.computing += busy_device_count(broker, peer, i) * speed;
         sample.greeted |= peer->slots[i].greeted;
     }
     sample.here = machines.whole.activity != GM_ACTIVITY_GONE;
@@ -105,10 +106,10 @@ static enum gm_status presence_store(struct gm_broker *broker, struct gm_broker_
     return GM_OK;
 }
 
-static enum gm_status peer_sample(struct gm_broker *broker, struct gm_broker_peer *peer,
-                                  uint64_t passed_ms)
+static enum gm_status peer_presence_update(struct gm_broker *broker, struct gm_broker_peer *peer,
+                                           uint64_t passed_ms)
 {
-    const struct sample sample = sample_take(broker, peer);
+    const struct sample sample = presence_measure(broker, peer);
     const struct gm_broker_time now = broker->event->now;
     struct gm_broker_presence *presence = &peer->presence;
     if (sample.here) {
@@ -131,12 +132,12 @@ static enum gm_status peer_sample(struct gm_broker *broker, struct gm_broker_pee
     return presence_store(broker, peer, sample.here);
 }
 
-enum gm_status gm_broker_presence_leave(struct gm_broker *broker, struct gm_broker_peer *peer,
-                                        const struct gm_msg_trouble *farewell)
+enum gm_status gm_broker_peer_exit_record(struct gm_broker *broker, struct gm_broker_peer *peer,
+                                          const struct gm_msg_trouble *farewell)
 {
     /* Only the first exit message is stored at once, so that repeating it forces no writes. */
     const bool first = peer->farewell[0] == '\0';
-    gm_broker_machine_leave(broker, peer, farewell);
+    gm_broker_machine_exit_record(broker, peer, farewell);
     gm_plain_copy(peer->farewell, sizeof peer->farewell, farewell->text);
     if (peer->presence.seen_unix_ms == 0) {
         peer->presence = *gm_broker_presence_of(broker, &peer->key);
@@ -144,7 +145,7 @@ enum gm_status gm_broker_presence_leave(struct gm_broker *broker, struct gm_brok
     }
     if (first || peer->presence.seen_unix_ms == 0)
         peer->presence.seen_unix_ms = broker->event->now.unix_ms;
-    return first ? peer_sample(broker, peer, 0) : GM_OK;
+    return first ? peer_presence_update(broker, peer, 0) : GM_OK;
 }
 
 /* Timestamps the slots whose requests wait for a task, so that a device does not seem gone between
@@ -166,6 +167,6 @@ enum gm_status gm_broker_presence_tick(struct gm_broker *broker)
         return GM_OK;
     broker->presence_mono_ms += passed_ms;
     for (size_t i = 0; i < broker->peer_count; i++)
-        GM_TRY(peer_sample(broker, broker->peers[i], passed_ms));
+        GM_TRY(peer_presence_update(broker, broker->peers[i], passed_ms));
     return GM_OK;
 }

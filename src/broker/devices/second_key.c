@@ -32,7 +32,7 @@ uint64_t gm_broker_checker_start_wait_ms(const struct gm_broker *broker)
 
 /* Returns the index of the key's entry among the job's strikes, or the last index if it has
    none. */
-static size_t strike_place(const struct gm_broker_job *job, const struct gm_key_public *key)
+static size_t strike_entry_index(const struct gm_broker_job *job, const struct gm_key_public *key)
 {
     size_t at = 0;
     while (at + 1 < GM_BROKER_KEYS_NOTED &&
@@ -43,17 +43,19 @@ static size_t strike_place(const struct gm_broker_job *job, const struct gm_key_
 
 static uint32_t strikes_of(const struct gm_broker_job *job, const struct gm_key_public *key)
 {
-    const struct gm_broker_strike *strike = &job->segments.second.strikes[strike_place(job, key)];
+    const struct gm_broker_strike *strike =
+        &job->segments.second.strikes[strike_entry_index(job, key)];
     return gm_key_public_equal(&strike->key, key) ? strike->count : 0;
 }
 
-void gm_broker_strike(struct gm_broker_job *job, const struct gm_key_public *key, uint32_t count)
+void gm_broker_strikes_add_or_clear(struct gm_broker_job *job, const struct gm_key_public *key,
+                                    uint32_t count)
 {
     struct gm_broker_strike *strikes = job->segments.second.strikes;
     const uint32_t before = strikes_of(job, key);
     if (count == 0 && before == 0)
         return;
-    memmove(strikes + 1, strikes, strike_place(job, key) * sizeof *strikes);
+    memmove(strikes + 1, strikes, strike_entry_index(job, key) * sizeof *strikes);
     strikes[0] = (struct gm_broker_strike){*key, count == 0 ? 0 : before + count};
     job->segments.supply.mono_ms = 0;
 }
@@ -74,7 +76,7 @@ static double best_slot_rate(const struct gm_broker *broker, const struct gm_bro
             continue;
         const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
         if (gm_broker_slot_can_run(broker, job, &request))
-            rate = fmax(rate, gm_broker_pace(broker, job, &peer->key, slot));
+            rate = fmax(rate, gm_broker_slot_rate(broker, job, &peer->key, slot));
     }
     return rate;
 }
@@ -133,24 +135,26 @@ static bool has_free_device(const struct gm_broker *broker, const struct gm_brok
             (double)gm_broker_rate_claimed(broker, &peer->key, slot, job->recipe.profile);
         if (leased != NULL && seconded != NULL && gm_broker_id_equal(leased, &seconded->id))
             seconded = NULL;
-        free_count += leased == NULL && (claimed == 0 || gm_fit_keeps_up(claimed, first_claimed)) &&
+        free_count += leased == NULL &&
+                      (claimed == 0 || gm_fit_is_fast_enough(claimed, first_claimed)) &&
                       gm_broker_slot_can_run(broker, job, &request) &&
                       gm_broker_slot_keeps_up(broker, job, &request);
     }
     return free_count > (seconded != NULL ? 1 : 0);
 }
 
-bool gm_broker_key_serves_others(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 const struct gm_key_public *key)
+bool gm_broker_key_is_busy_elsewhere(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job,
+                                     const struct gm_key_public *key)
 {
     return gm_broker_key_can_run(broker, job, key) &&
            !has_free_device(broker, job, gm_broker_peer_find(broker, key), 0);
 }
 
-bool gm_broker_draw_skips(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct gm_key_public *key)
+bool gm_broker_lottery_skips_key(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_key_public *key)
 {
-    return broker->config.draws_evenly && gm_broker_key_serves_others(broker, job, key);
+    return broker->config.draws_evenly && gm_broker_key_is_busy_elsewhere(broker, job, key);
 }
 
 /* ---- drawing a key at random ---- */
@@ -178,7 +182,7 @@ static bool has_device_offered(const struct gm_broker *broker, const struct gm_b
     return false;
 }
 
-static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *out)
+static bool lottery_entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *out)
 {
     const struct lottery *lottery = ctx;
     const struct gm_broker *broker = lottery->broker;
@@ -234,11 +238,12 @@ static bool awaits_reconnecting_keys(const struct gm_broker *broker)
 }
 
 /* Draws a key, or returns zeros if none is eligible. `tier` may be NULL. */
-static struct gm_key_public key_draw(const struct lottery *lottery, enum gm_draw_tier *tier)
+static struct gm_key_public lottery_winner_draw(const struct lottery *lottery,
+                                                enum gm_draw_tier *tier)
 {
     const struct gm_broker *broker = lottery->broker;
     const struct gm_draw_result result = gm_draw_checker_key(
-        entrant_get, lottery, awaits_reconnecting_keys(broker) ? 0 : broker->peer_count);
+        lottery_entrant_get, lottery, awaits_reconnecting_keys(broker) ? 0 : broker->peer_count);
     if (tier != NULL)
         *tier = result.tier;
     return result.tier == GM_DRAW_NOBODY ? nobody : broker->peers[result.index]->key;
@@ -255,7 +260,7 @@ static struct gm_key_public idle_key_draw(const struct gm_broker *broker,
         job->segments.second.choice == GM_SECOND_NAMED)
         return nobody;
     const struct gm_broker_lease *first = segment->lease;
-    const struct gm_key_public key = key_draw(
+    const struct gm_key_public key = lottery_winner_draw(
         &(struct lottery){broker, job, &job->id, {&first->key, excluded}, false, first}, &tier);
     return tier == GM_DRAW_STRUCK ? nobody : key;
 }
@@ -298,7 +303,7 @@ static bool is_checking(const struct gm_broker *broker, const struct gm_key_publ
     for (size_t i = 0; i < own.count; i++) {
         const struct gm_broker_lease *lease = own.at[i];
         if (gm_broker_lease_open(lease) &&
-            (lease->segment != NULL ? !gm_broker_segment_was_train(lease->segment)
+            (lease->segment != NULL ? !gm_broker_segment_began_as_training(lease->segment)
                                     : lease->role == GM_BROKER_REPLICA))
             return true;
     }
@@ -344,12 +349,12 @@ static void second_key_update(struct gm_broker *broker, struct gm_broker_job *jo
     if (!needed || second->choice == GM_SECOND_NAMED)
         return;
     const bool vacant = !drawn || second_key_has_failed(broker, job);
-    if (!vacant && !gm_broker_draw_skips(broker, job, &second->key))
+    if (!vacant && !gm_broker_lottery_skips_key(broker, job, &second->key))
         return;
     enum gm_draw_tier tier = GM_DRAW_NEW;
     struct gm_key_public key = idle_key_draw(broker, job, waiting, &second->key);
     if (vacant && gm_broker_is_nobody(&key))
-        key = key_draw(
+        key = lottery_winner_draw(
             &(struct lottery){broker, job, &job->id, {&second->key, &nobody}, false, NULL}, &tier);
     if (gm_broker_is_nobody(&key) || (drawn && tier == GM_DRAW_STRUCK))
         return;
@@ -380,7 +385,7 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
     if (!gm_broker_is_nobody(&idle))
         return idle;
     const struct gm_broker_id *salt = gm_broker_unit(job)->chained ? &job->id : &lease->id;
-    const struct gm_key_public key = key_draw(
+    const struct gm_key_public key = lottery_winner_draw(
         &(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}, false, NULL}, NULL);
     const double rate = best_slot_rate(broker, job, gm_broker_peer_find(broker, &key));
     return gm_broker_second_run_mandatory(segment) ||
@@ -402,7 +407,7 @@ static void idle_checker_penalize(const struct gm_broker *broker, struct gm_brok
         segment->drawn_mono_ms = now_ms;
     } else if (now_ms - segment->drawn_mono_ms > gm_broker_checker_start_wait_ms(broker)) {
         if (strikes_of(job, &segment->checker) < GM_BROKER_STRIKES_MAX)
-            gm_broker_strike(job, &segment->checker, GM_BROKER_STRIKES_MAX);
+            gm_broker_strikes_add_or_clear(job, &segment->checker, GM_BROKER_STRIKES_MAX);
         segment->drawn_mono_ms = now_ms;
     }
 }
@@ -425,8 +430,8 @@ static bool has_reproduced_nan(const struct gm_broker_job *job, const struct gm_
 
 /* A few keys on probation may test the claim too. A finite result from them refutes it, but their
    NaN does not confirm it. */
-bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              const struct gm_key_public *key)
+bool gm_broker_may_test_nan_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_key_public *key)
 {
     const struct gm_broker_segmenting *all = &job->segments;
     if (gm_broker_buyer_trusts(broker, job, key))
@@ -442,7 +447,8 @@ bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_br
 /* Whether a claim of NaN still waits for a panel member, or for a key that the buyer trusts. A
    DiLoCo job does not wait for the latter, since a trusted worker may be too slow for a replica and
    has its own rule there. */
-static bool claim_awaits_somebody(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool nan_claim_awaits_checker(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job)
 {
     const struct gm_broker_job_supply *supply = &job->segments.supply;
     for (uint32_t i = 0; i < supply->panel_count; i++) {
@@ -457,14 +463,15 @@ static bool claim_awaits_somebody(const struct gm_broker *broker, const struct g
     return false;
 }
 
-static bool panel_agrees(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool is_nan_confirmed_by_panel(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job)
 {
     const uint64_t now_ms = broker->event->now.mono_ms;
     if (job->segments.nan_contested || !has_reproduced_nan(job, NULL))
         return false;
     if (has_just_started(broker))
         return false; /* Honest keys may not have reconnected yet. */
-    return !claim_awaits_somebody(broker, job) ||
+    return !nan_claim_awaits_checker(broker, job) ||
            now_ms - job->step_mono_ms > gm_broker_checker_start_wait_ms(broker);
 }
 
@@ -475,13 +482,13 @@ void gm_broker_nan_panel_update(const struct gm_broker *broker, struct gm_broker
     if (!gm_broker_divergence_claimed(job))
         return;
     while (all->supply.panel_count < GM_BROKER_PANEL_KEYS) {
-        const struct gm_key_public key = key_draw(&lottery, NULL);
+        const struct gm_key_public key = lottery_winner_draw(&lottery, NULL);
         if (gm_broker_is_nobody(&key))
             break;
         all->supply.panel[all->supply.panel_count++] = key;
         job->news |= !has_reproduced_nan(job, &key);
     }
-    if (all->claim == GM_BROKER_CLAIM_OPEN && panel_agrees(broker, job)) {
+    if (all->claim == GM_BROKER_CLAIM_OPEN && is_nan_confirmed_by_panel(broker, job)) {
         all->claim = GM_BROKER_CLAIM_CONFIRMED;
         job->dirty = true;
     }

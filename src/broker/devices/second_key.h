@@ -30,12 +30,13 @@ void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *j
 void gm_broker_nan_panel_update(const struct gm_broker *broker, struct gm_broker_job *job);
 /* Adds `count` strikes for a failed second run or dispute. A count of 0 clears the key's
    strikes. */
-void gm_broker_strike(struct gm_broker_job *job, const struct gm_key_public *key, uint32_t count);
+void gm_broker_strikes_add_or_clear(struct gm_broker_job *job, const struct gm_key_public *key,
+                                    uint32_t count);
 /* Returns how long a drawn key may take to begin, as it may have its own segment to finish. */
 uint64_t gm_broker_checker_start_wait_ms(const struct gm_broker *broker);
 /* Whether the key may run the step that another key claims to yield NaN. */
-bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              const struct gm_key_public *key);
+bool gm_broker_may_test_nan_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_key_public *key);
 
 /* Returns how long the key drawn to check a job may be absent before another one is drawn. */
 uint64_t gm_broker_checker_absence_max_ms(const struct gm_broker *broker,
@@ -45,10 +46,11 @@ bool gm_broker_key_can_run(const struct gm_broker *broker, const struct gm_broke
                            const struct gm_key_public *key);
 
 /* Whether the key could run the job, but all its devices that are fast enough serve other jobs. */
-bool gm_broker_key_serves_others(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 const struct gm_key_public *key);
+bool gm_broker_key_is_busy_elsewhere(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job,
+                                     const struct gm_key_public *key);
 /* Whether the key serves other jobs, and --draw even therefore prefers other keys. */
-bool gm_broker_draw_skips(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct gm_key_public *key);
+bool gm_broker_lottery_skips_key(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_key_public *key);
 
 #endif

@@ -43,18 +43,19 @@ bool gm_broker_slot_keeps_up(const struct gm_broker *broker, const struct gm_bro
     const struct gm_key_public *key = &request->key;
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     const enum gm_profile profile = job->recipe.profile;
-    bool measured = gm_broker_pace_known(broker, job, key, request->slot);
+    bool measured = gm_broker_has_measured_speed(broker, job, key, request->slot);
     double best_measured = 0, best_claimed = 0;
     for (uint32_t slot = 0; peer != NULL && slot < GM_SLOTS_MAX; slot++) {
         if (!sibling_can_run(broker, job, peer, slot, request))
             continue;
-        measured = measured && gm_broker_pace_known(broker, job, key, slot);
-        best_measured = fmax(best_measured, gm_broker_pace(broker, job, key, slot));
+        measured = measured && gm_broker_has_measured_speed(broker, job, key, slot);
+        best_measured = fmax(best_measured, gm_broker_slot_rate(broker, job, key, slot));
         best_claimed =
             fmax(best_claimed, (double)gm_broker_rate_claimed(broker, key, slot, profile));
     }
     if (measured)
-        return gm_fit_keeps_up(gm_broker_pace(broker, job, key, request->slot), best_measured);
+        return gm_fit_is_fast_enough(gm_broker_slot_rate(broker, job, key, request->slot),
+                                     best_measured);
     const double claimed = (double)gm_broker_rate_claimed(broker, key, request->slot, profile);
-    return claimed == 0 || gm_fit_keeps_up(claimed, best_claimed);
+    return claimed == 0 || gm_fit_is_fast_enough(claimed, best_claimed);
 }

@@ -39,7 +39,7 @@ enum gm_status gm_broker_sites_sort(struct gm_broker_job *job)
     return GM_OK;
 }
 
-static int compare_before(const void *key, const void *element)
+static int compare_hash_lower_bound(const void *key, const void *element)
 {
     return memcmp(key, element, GM_HASH_SIZE) <= 0 ? -1 : 1;
 }
@@ -50,7 +50,7 @@ static size_t dataset_index(const struct gm_broker_job *job, const struct gm_has
 {
     int found;
     return gm_list_find((void *const *)job->federation.sites, job->recipe.site_count, set,
-                        compare_before, &found);
+                        compare_hash_lower_bound, &found);
 }
 
 static bool dataset_is_at(const struct gm_broker_job *job, size_t at, const struct gm_hash *set)
@@ -74,8 +74,8 @@ static uint32_t site_tasks_per_round(const struct gm_broker_job *job)
 }
 
 /* Whether a site's task is overdue. `away` means that the site missed its previous task. */
-static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *job, uint32_t level,
-                    bool away)
+static bool is_site_task_overdue(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 uint32_t level, bool away)
 {
     const uint64_t begun_ms = gm_u64_max(job->step_mono_ms, job->federation.gathered_mono_ms);
     const uint64_t since_ms = gm_u64_max(begun_ms, level > 0 ? job->federation.site_mono_ms : 0);
@@ -91,8 +91,8 @@ static bool stands_in_for_late_site(const struct gm_broker *broker, const struct
 {
     const bool away = job->federation.away_count > 0;
     return gm_broker_is_house(broker, &request->key) &&
-           (is_late(broker, job, 0, away) ||
-            is_late(broker, job, site_tasks_per_round(job) - 1, away));
+           (is_site_task_overdue(broker, job, 0, away) ||
+            is_site_task_overdue(broker, job, site_tasks_per_round(job) - 1, away));
 }
 
 static bool has_missed(const struct gm_broker_job *job, uint32_t site)
@@ -101,7 +101,7 @@ static bool has_missed(const struct gm_broker_job *job, uint32_t site)
     return site / 8 < missed->size_bytes && (missed->data[site / 8] >> site % 8 & 1) != 0;
 }
 
-static enum gm_status miss_note(struct gm_broker_job *job, uint32_t site)
+static enum gm_status site_mark_missed(struct gm_broker_job *job, uint32_t site)
 {
     static const uint8_t none[GM_RECIPE_SHARDS_MAX / 8];
     struct gm_broker_text *missed = &job->federation.missed;
@@ -127,7 +127,7 @@ enum gm_status gm_broker_site_note(const struct gm_broker *broker, struct gm_bro
         job->federation.away_count + away - job->federation.away[task.index];
     job->federation.away[task.index] = away;
     job->federation.site_mono_ms = broker->event->now.mono_ms;
-    return away && !has_missed(job, task.index) ? miss_note(job, task.index) : GM_OK;
+    return away && !has_missed(job, task.index) ? site_mark_missed(job, task.index) : GM_OK;
 }
 
 /* ---- present sites and the quorum ---- */
@@ -161,8 +161,8 @@ static bool awaits_quorum(const struct gm_broker_job *job)
     return !job->federation.quorate;
 }
 
-static void presence_note(const struct gm_broker *broker, struct gm_broker_job *job,
-                          const struct gm_broker_parked *request)
+static void sites_mark_seen(const struct gm_broker *broker, struct gm_broker_job *job,
+                            const struct gm_broker_parked *request)
 {
     for (uint32_t i = 0; i < request->site_count; i++) {
         const struct gm_hash *set = &request->sites[i];
@@ -173,7 +173,7 @@ static void presence_note(const struct gm_broker *broker, struct gm_broker_job *
     }
 }
 
-static void quorum_review(const struct gm_broker *broker, struct gm_broker_job *job)
+static void quorum_state_update(const struct gm_broker *broker, struct gm_broker_job *job)
 {
     const uint64_t now = broker->event->now.mono_ms;
     uint32_t present = 0;
@@ -191,9 +191,9 @@ void gm_broker_sites_heard(struct gm_broker *broker, const struct gm_broker_park
         struct gm_broker_job *job = broker->index.active[i];
         if (!is_federated(job))
             continue;
-        presence_note(broker, job, request);
+        sites_mark_seen(broker, job, request);
         if (!job->federation.quorate)
-            quorum_review(broker, job);
+            quorum_state_update(broker, job);
     }
 }
 
@@ -204,8 +204,8 @@ void gm_broker_sites_tick(struct gm_broker *broker)
         if (!is_federated(job))
             continue;
         for (size_t j = 0; j < broker->parked_count; j++)
-            presence_note(broker, job, &broker->parked[j]);
-        quorum_review(broker, job);
+            sites_mark_seen(broker, job, &broker->parked[j]);
+        quorum_state_update(broker, job);
     }
 }
 
@@ -296,7 +296,7 @@ static bool supports_secagg_v2(const struct gm_broker_peer *peer)
     return peer != NULL && (peer->features & GM_FEATURE_SECAGG_V2) != 0;
 }
 
-static bool trusted_outdated(const struct gm_broker *broker)
+static bool trusted_lack_secagg_v2(const struct gm_broker *broker)
 {
     bool any = false;
     for (size_t i = 0; i < broker->peer_count; i++) {
@@ -314,7 +314,7 @@ bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_br
     if (!job->loaded || job->recipe.site_count == 0)
         return false;
     const bool v2 = job->recipe.sum_version == GM_SECAGG_V2;
-    if (v2 && trusted_outdated(broker)) {
+    if (v2 && trusted_lack_secagg_v2(broker)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX, "waits for the trusted worker, which %s", lacks);
         return true;
     }
@@ -367,8 +367,9 @@ static struct gm_broker_task *late_site_task_pick(const struct gm_broker *broker
     for (size_t i = 0; i < job->task_count; i++) {
         struct gm_broker_task *task = job->tasks[i];
         if (task->state == GM_BROKER_READY && task->id.kind == GM_TASK_GRADIENT &&
-            is_late(broker, job, task->id.level,
-                    job->federation.away != NULL && job->federation.away[task->id.index]))
+            is_site_task_overdue(broker, job, task->id.level,
+                                 job->federation.away != NULL &&
+                                     job->federation.away[task->id.index]))
             return task;
     }
     return NULL;

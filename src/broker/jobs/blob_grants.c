@@ -102,7 +102,7 @@ struct look {
     bool missing;
 };
 
-static void look(void *ctx, const struct gm_hash *root)
+static void missing_blob_detect(void *ctx, const struct gm_hash *root)
 {
     struct look *look = ctx;
     look->missing = look->missing || !gm_broker_may_name(look->broker, root);
@@ -111,6 +111,6 @@ static void look(void *ctx, const struct gm_hash *root)
 bool gm_broker_recipe_uploaded(const struct gm_broker *broker, const struct gm_recipe *recipe)
 {
     struct look all = {broker, false};
-    gm_recipe_blobs(recipe, look, &all);
+    gm_recipe_blobs(recipe, missing_blob_detect, &all);
     return !all.missing;
 }

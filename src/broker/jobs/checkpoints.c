@@ -67,7 +67,8 @@ uint32_t gm_broker_checkpoints_best(const struct gm_broker_job *job, uint32_t un
     for (size_t i = 0; i < job->kept_count && job->kept[i]->step <= until; i++) {
         const uint32_t step = job->kept[i]->step;
         if (gm_broker_task_find(job, (struct gm_task_id){GM_TASK_EVALUATE, step, 0, 0}) == NULL)
-            (void)gm_best_add(&best, step, gm_best_loss(gm_buf_view(&job->losses.curve), step));
+            (void)gm_best_update_if_lower(&best, step,
+                                          gm_best_loss(gm_buf_view(&job->losses.curve), step));
     }
     return best.step;
 }
@@ -116,7 +117,7 @@ static bool state_needed_by_recheck(const struct gm_broker *broker, const struct
     const uint32_t end = step + interval < UINT32_MAX ? (uint32_t)(step + interval) : UINT32_MAX;
     return step % interval == 0 &&
            (has_tasks_in(job, step, end) ||
-            gm_broker_provenance_find(job, GM_BROKER_STEPS_UNVERIFIED, step, end) < end);
+            gm_broker_provenance_first_step(job, GM_BROKER_STEPS_UNVERIFIED, step, end) < end);
 }
 
 static bool disk_is_tight(const struct gm_broker *broker)
@@ -128,7 +129,8 @@ static bool disk_is_tight(const struct gm_broker *broker)
 
 /* Drops the states that nothing needs, and more of them if the disk is `tight`. A state at which a
    recheck has stopped was paid for, and is never dropped to make room. */
-static enum gm_status trim(struct gm_broker *broker, struct gm_broker_job *job, bool tight)
+static enum gm_status unneeded_states_drop(struct gm_broker *broker, struct gm_broker_job *job,
+                                           bool tight)
 {
     const bool wanted = gm_broker_job_rechecking(job);
     for (size_t i = job->kept_count; i-- > 0;) {
@@ -147,7 +149,7 @@ static enum gm_status trim(struct gm_broker *broker, struct gm_broker_job *job, 
 
 enum gm_status gm_broker_checkpoints_trim(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    return trim(broker, job, false);
+    return unneeded_states_drop(broker, job, false);
 }
 
 /* Only one job is trimmed in each tick, so that the garbage collection of blobs shows how much that
@@ -161,7 +163,7 @@ enum gm_status gm_broker_checkpoints_tick(struct gm_broker *broker)
         const size_t count = job->kept_count;
         if (job->broken)
             continue;
-        GM_TRY(trim(broker, job, true));
+        GM_TRY(unneeded_states_drop(broker, job, true));
         if (job->kept_count < count)
             return gm_broker_out_line(
                 broker->out, GM_LOG_INFO,

@@ -10,7 +10,7 @@
 
 /* ---- after a restore ---- */
 
-static enum gm_status run_withdraw(struct gm_broker *broker, struct gm_broker_segment *run)
+static enum gm_status disputed_run_void(struct gm_broker *broker, struct gm_broker_segment *run)
 {
     struct gm_broker_job *job = gm_broker_job_find(broker, &run->lease->job);
     const uint32_t step = gm_broker_segment_step(run);
@@ -48,9 +48,9 @@ enum gm_status gm_broker_disputes_reconcile(struct gm_broker *broker)
     for (size_t i = 0; i < broker->dispute_count; i++) {
         struct gm_broker_dispute_record *record = &broker->disputes[i];
         if (record->phase != GM_BROKER_RECORD_OPEN ||
-            gm_broker_dispute_record_run(broker, record) != NULL)
+            gm_broker_dispute_record_challenger(broker, record) != NULL)
             continue;
-        GM_TRY(gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_LOST));
+        GM_TRY(gm_broker_dispute_record_phase_set(broker, record, GM_BROKER_RECORD_LOST));
         GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN,
                                   "the commits of a dispute about step %u are lost: a recheck "
                                   "decides it, and the operator's account pays the winner",
@@ -61,7 +61,7 @@ enum gm_status gm_broker_disputes_reconcile(struct gm_broker *broker)
         /* Voiding a run may drop another record, so the scan starts again. */
         i = run == NULL ? i + 1 : 0;
         if (run != NULL)
-            GM_TRY(run_withdraw(broker, run));
+            GM_TRY(disputed_run_void(broker, run));
     }
     return GM_OK;
 }
@@ -79,8 +79,8 @@ static bool segment_decides_dispute(const struct gm_broker_segment *segment,
     return gm_hash_equal(&input, &record->input);
 }
 
-bool gm_broker_lost_dispute_awaits(const struct gm_broker *broker,
-                                   const struct gm_broker_segment *segment)
+bool gm_broker_decides_lost_dispute(const struct gm_broker *broker,
+                                    const struct gm_broker_segment *segment)
 {
     for (size_t i = 0; i < broker->dispute_count; i++) {
         if (segment_decides_dispute(segment, &broker->disputes[i]))
@@ -99,15 +99,15 @@ enum gm_status gm_broker_lost_disputes_judge(struct gm_broker *broker,
         const struct gm_hash output = gm_broker_step_output_hash(segment, record->step);
         const bool upheld = gm_hash_equal(&output, &record->output);
         record->parties[upheld ? GM_BROKER_CHALLENGER : GM_BROKER_DEFENDER].price = 0;
-        GM_TRY(gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_ENDED));
+        GM_TRY(gm_broker_dispute_record_phase_set(broker, record, GM_BROKER_RECORD_ENDED));
     }
     return GM_OK;
 }
 
 /* Whether the job already has the first worker's result for the disputed step, verified. A backup
    from another history may have it, and then no recheck will come. */
-static bool is_upheld_by_job(const struct gm_broker *broker,
-                             const struct gm_broker_dispute_record *record)
+static bool is_result_verified_by_job(const struct gm_broker *broker,
+                                      const struct gm_broker_dispute_record *record)
 {
     const struct gm_broker_job *job = gm_broker_job_find(broker, &record->job);
     const uint32_t step = record->step;
@@ -128,8 +128,8 @@ static bool is_banned(const struct gm_broker *broker, const struct gm_broker_dis
 
 /* Whether a lost dispute ends undecided, because a side is banned or time is up. Both sides are
    then paid, except for a banned key. */
-static bool is_given_up(const struct gm_broker *broker,
-                        const struct gm_broker_dispute_record *record)
+static bool is_dispute_abandoned(const struct gm_broker *broker,
+                                 const struct gm_broker_dispute_record *record)
 {
     if (is_banned(broker, &record->parties[GM_BROKER_DEFENDER]) ||
         is_banned(broker, &record->parties[GM_BROKER_CHALLENGER]))
@@ -137,15 +137,16 @@ static bool is_given_up(const struct gm_broker *broker,
     return broker->event->now.unix_ms > record->since_unix_ms + broker->config.dispute_ms;
 }
 
-static enum gm_status record_tick(struct gm_broker *broker, struct gm_broker_dispute_record *record)
+static enum gm_status dispute_record_tick(struct gm_broker *broker,
+                                          struct gm_broker_dispute_record *record)
 {
     bool owes = false;
-    if (record->phase == GM_BROKER_RECORD_LOST && is_upheld_by_job(broker, record)) {
+    if (record->phase == GM_BROKER_RECORD_LOST && is_result_verified_by_job(broker, record)) {
         record->parties[GM_BROKER_CHALLENGER].price = 0;
-        GM_TRY(gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_ENDED));
+        GM_TRY(gm_broker_dispute_record_phase_set(broker, record, GM_BROKER_RECORD_ENDED));
     }
-    if (record->phase == GM_BROKER_RECORD_LOST && is_given_up(broker, record))
-        GM_TRY(gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_ENDED));
+    if (record->phase == GM_BROKER_RECORD_LOST && is_dispute_abandoned(broker, record))
+        GM_TRY(gm_broker_dispute_record_phase_set(broker, record, GM_BROKER_RECORD_ENDED));
     if (record->phase != GM_BROKER_RECORD_ENDED)
         return GM_OK;
     for (const struct gm_broker_disputant *party = record->parties; party < record->parties + 2;
@@ -156,7 +157,7 @@ static enum gm_status record_tick(struct gm_broker *broker, struct gm_broker_dis
         if (!is_banned(broker, party) && !gm_broker_is_house(broker, &party->key))
             GM_TRY(gm_broker_lost_work_pay(broker, &record->job, party, &settled));
         if (settled)
-            GM_TRY(gm_broker_dispute_records_unprice(broker, party->lease));
+            GM_TRY(gm_broker_dispute_lease_price_clear(broker, party->lease));
         owes |= !settled;
     }
     /* The record is kept while its job exists, and for a while longer, since another restore may
@@ -170,6 +171,6 @@ static enum gm_status record_tick(struct gm_broker *broker, struct gm_broker_dis
 enum gm_status gm_broker_lost_disputes_tick(struct gm_broker *broker)
 {
     for (size_t i = broker->dispute_count; i-- > 0;)
-        GM_TRY(record_tick(broker, &broker->disputes[i]));
+        GM_TRY(dispute_record_tick(broker, &broker->disputes[i]));
     return GM_OK;
 }

@@ -11,8 +11,8 @@
    event. */
 enum gm_status gm_broker_disputes_reconcile(struct gm_broker *broker) GM_MUST_USE;
 /* Whether the segment recomputes a step that would decide a dispute which was lost in a restore. */
-bool gm_broker_lost_dispute_awaits(const struct gm_broker *broker,
-                                   const struct gm_broker_segment *segment);
+bool gm_broker_decides_lost_dispute(const struct gm_broker *broker,
+                                    const struct gm_broker_segment *segment);
 /* Decides the lost disputes about this segment's steps. Call it once a trusted worker has computed
    the segment, or a second key has confirmed it. */
 enum gm_status gm_broker_lost_disputes_judge(struct gm_broker *broker,

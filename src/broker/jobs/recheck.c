@@ -51,7 +51,7 @@ static bool can_reopen(const struct gm_broker_job *job)
 
 /* Reads the job's programs again, since a finished job has freed them. Returns whether that
    worked. */
-static bool programs_read(const struct gm_broker *broker, struct gm_broker_job *job)
+static bool job_programs_reload(const struct gm_broker *broker, struct gm_broker_job *job)
 {
     return gm_broker_job_open(broker, job, NULL) == GM_OK;
 }
@@ -86,7 +86,7 @@ enum gm_status gm_broker_recheck_begin(struct gm_broker *broker, const struct gm
                                   "and its results in %u of them were not verified",
                                   job->recipe.name, doubted.computed, gm_broker_unit(job)->word,
                                   gm_text_s(doubted.computed), doubted.unverified));
-        if (escrow_covers_recheck(broker, job, key) && programs_read(broker, job))
+        if (escrow_covers_recheck(broker, job, key) && job_programs_reload(broker, job))
             GM_TRY(job_reopen(broker, job));
     }
     return GM_OK;
@@ -124,7 +124,7 @@ enum gm_status gm_broker_recheck_rewind(struct gm_broker *broker, struct gm_brok
                                         uint32_t step)
 {
     job->rewinds++;
-    gm_broker_segments_discount(job, gm_broker_job_head(job) - job->step);
+    gm_broker_segment_totals_reduce(job, gm_broker_job_head(job) - job->step);
     job->tally.drawn = gm_broker_kept_find(job, job->step)->drawn;
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: %s %u gives another state than before, so the %ss up to "
@@ -232,11 +232,11 @@ bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_mov
 /* Marks the steps of disputed segments as doubtful, or clears them. An absent key holds a dispute
    open for a week, so the buyer may have those steps recomputed. That decides nothing about the
    dispute or its pay. */
-static enum gm_status disputed_mark(struct gm_broker_job *job, bool doubtful)
+static enum gm_status disputed_steps_mark(struct gm_broker_job *job, bool doubtful)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
-        if (!gm_broker_taints_weights(job, run))
+        if (!gm_broker_run_has_disputed_steps(job, run))
             continue;
         const uint32_t first = gm_broker_segment_step(run);
         const uint32_t end = gm_broker_unit(job)->chained ? gm_broker_segment_end(run) : first + 1;
@@ -249,11 +249,11 @@ static enum gm_status disputed_mark(struct gm_broker_job *job, bool doubtful)
 
 /* Has the disputed steps recomputed. The job's record does not tell a DiLoCo round's replicas
    apart, so a disputed replica has to be replaced. */
-static enum gm_status disputed_recompute(struct gm_broker *broker, struct gm_broker_job *job)
+static enum gm_status disputed_steps_recompute(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    GM_TRY(disputed_mark(job, true));
+    GM_TRY(disputed_steps_mark(job, true));
     for (size_t i = 0; !gm_broker_unit(job)->chained && i < job->segments.count; i++) {
-        if (gm_broker_taints_weights(job, job->segments.at[i]))
+        if (gm_broker_run_has_disputed_steps(job, job->segments.at[i]))
             GM_TRY(gm_broker_segment_mark_doubtful(broker, job, job->segments.at[i]));
     }
     return GM_OK;
@@ -272,7 +272,7 @@ static const char *recheck_refusal_reason(const struct gm_broker *broker, struct
     if (job->broken)
         return "blobs of the job are missing: ask again when they are back";
     if (choice == GM_RECHECK_PAY && gm_broker_job_over(job) &&
-        !(can_reopen(job) && programs_read(broker, job)))
+        !(can_reopen(job) && job_programs_reload(broker, job)))
         return "the checkpoints or files that a recheck needs are no longer kept: submit the job "
                "again";
     return NULL;
@@ -319,12 +319,12 @@ static enum gm_status recheck_fund(struct gm_broker *broker, struct gm_broker_jo
 /* Decides a buyer's request about a recheck, and replies unless it is granted. The checkpoints and
    cost depend on which steps are doubtful, so disputed steps are marked as such first, and cleared
    again after a refusal. */
-static enum gm_status request_decide(struct gm_broker *broker, struct gm_broker_job *job,
-                                     const struct gm_msg_budget *ask, bool *granted)
+static enum gm_status recheck_request_decide(struct gm_broker *broker, struct gm_broker_job *job,
+                                             const struct gm_msg_budget *ask, bool *granted)
 {
     const bool pays = ask->recheck == GM_RECHECK_PAY, marks = pays && !gm_broker_job_doubtful(job);
     if (marks)
-        GM_TRY(disputed_mark(job, true));
+        GM_TRY(disputed_steps_mark(job, true));
     const char *why = recheck_refusal_reason(broker, job, ask->recheck);
     *granted = why == NULL;
     if (why != NULL)
@@ -332,8 +332,8 @@ static enum gm_status request_decide(struct gm_broker *broker, struct gm_broker_
     else if (pays)
         GM_TRY(recheck_fund(broker, job, ask->nano, granted));
     if (*granted)
-        return pays ? disputed_recompute(broker, job) : GM_OK;
-    return marks ? disputed_mark(job, false) : GM_OK;
+        return pays ? disputed_steps_recompute(broker, job) : GM_OK;
+    return marks ? disputed_steps_mark(job, false) : GM_OK;
 }
 
 enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_msg_budget *ask)
@@ -347,7 +347,7 @@ enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_m
         return GM_OK;
     if (job == NULL || !gm_key_public_equal(&job->owner, &broker->event->peer))
         return gm_broker_no_job(broker);
-    GM_TRY(request_decide(broker, job, ask, &granted));
+    GM_TRY(recheck_request_decide(broker, job, ask, &granted));
     if (!granted)
         return GM_OK;
     job->recheck.choice = ask->recheck;
@@ -383,7 +383,7 @@ enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
                                       char text[static GM_WIRE_TEXT_MAX])
 {
     const uint32_t head = gm_broker_job_head(job);
-    const uint32_t stale = gm_broker_provenance_find(job, GM_BROKER_STEPS_STALE, 0, head);
+    const uint32_t stale = gm_broker_provenance_first_step(job, GM_BROKER_STEPS_STALE, 0, head);
     char why[GM_WIRE_TEXT_MAX / 4], then[GM_WIRE_TEXT_MAX / 4];
     const size_t length = strlen(text);
     if (!gm_broker_job_doubtful(job)) {

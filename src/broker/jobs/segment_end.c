@@ -46,10 +46,10 @@ enum gm_status gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_
         paid |= rerun->side != loser;
         rerun->finish = true;
         rerun->answers = (struct gm_broker_id){{0}};
-        gm_broker_segment_touch(job, rerun);
+        gm_broker_segment_mark_changed(job, rerun);
     }
-    gm_broker_dispute_enter(dispute, GM_BROKER_DISPUTE_NONE);
-    gm_broker_segment_touch(job, dispute);
+    gm_broker_dispute_phase_set(dispute, GM_BROKER_DISPUTE_NONE);
+    gm_broker_segment_mark_changed(job, dispute);
     broker->out->sweep = true;
     return gm_broker_dispute_record_end(broker, dispute, loser);
 }
@@ -65,7 +65,7 @@ static enum gm_status winner_steps_clear(const struct gm_broker *broker, struct 
         gm_broker_worker_find(broker, &segment->lease->key)->faults > 0)
         return GM_OK;
     segment->doubted = false;
-    gm_broker_segment_touch(job, segment);
+    gm_broker_segment_mark_changed(job, segment);
     for (uint32_t step = segment->plan.first; step < gm_broker_segment_end(segment); step++)
         GM_TRY(gm_broker_provenance_suspect_clear(job, step));
     return GM_OK;
@@ -94,7 +94,7 @@ static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_
     assert(segment->lease->segment == segment && !gm_broker_lease_open(segment->lease));
     assert(segment->lease->verdict != GM_VERDICT_PENDING);
     struct gm_broker_segment *dispute =
-        gm_broker_is_challenger(segment) ? segment : gm_broker_dispute_of(job, segment);
+        gm_broker_is_challenger(segment) ? segment : gm_broker_challenger_of(job, segment);
     const enum gm_broker_party side =
         dispute == segment ? GM_BROKER_CHALLENGER : GM_BROKER_DEFENDER;
     if (dispute != NULL && lost)
@@ -149,24 +149,26 @@ static enum gm_status losses_forget(struct gm_broker_job *job,
 }
 
 /* Records that no second run will confirm this segment any more. */
-static enum gm_status unconfirmed_note(struct gm_broker_job *job, struct gm_broker_segment *segment)
+static enum gm_status segment_mark_unconfirmed(struct gm_broker_job *job,
+                                               struct gm_broker_segment *segment)
 {
     const enum gm_broker_second_run second = segment->second;
     const uint32_t step = gm_broker_segment_step(segment);
     for (uint32_t at = step; at < step + gm_broker_segment_done(segment); at++) {
-        if (gm_broker_recheck_unconfirmed(job, segment, at))
+        if (gm_broker_recheck_is_unconfirmed(job, segment, at))
             GM_TRY(gm_broker_provenance_doubt(job, at, false));
     }
     segment->second = GM_BROKER_SECOND_NONE;
-    gm_broker_segment_touch(job, segment);
+    gm_broker_segment_mark_changed(job, segment);
     if (second == GM_BROKER_SECOND_NONE || second == GM_BROKER_SECOND_ZEROS ||
         segment->lease->task.kind == GM_TASK_EVALUATE ||
         !gm_broker_segment_is_in_weights(job, segment))
         return GM_OK;
-    job->segments.unreplayed += gm_broker_unit(job)->chained
-                                    ? gm_broker_provenance_count(job, GM_BROKER_STEPS_SINGLE, step,
-                                                                 gm_broker_segment_end(segment))
-                                    : gm_broker_segment_done(segment);
+    job->segments.unreplayed +=
+        gm_broker_unit(job)->chained
+            ? gm_broker_provenance_step_count(job, GM_BROKER_STEPS_SINGLE, step,
+                                              gm_broker_segment_end(segment))
+            : gm_broker_segment_done(segment);
     return gm_broker_is_diloco(job) && step < gm_broker_job_head(job)
                ? gm_broker_provenance_unconfirmed_mark(job, step)
                : GM_OK;
@@ -195,13 +197,13 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
             gm_key_public_hex(hex, &lease->key), gm_broker_segment_done(segment),
             gm_text_s(gm_broker_segment_done(segment)), why));
     if (segment->adopted && gm_broker_is_diloco(job))
-        GM_TRY(unconfirmed_note(job, segment));
+        GM_TRY(segment_mark_unconfirmed(job, segment));
     gm_broker_unused_steps_refund(broker, job, segment);
     GM_TRY(gm_broker_lease_void(broker, &lease->id));
     return segment_remove(broker, job, segment, true);
 }
 
-void gm_broker_stall_note(struct gm_broker_job *job, const struct gm_key_public *key)
+void gm_broker_job_stall_record(struct gm_broker_job *job, const struct gm_key_public *key)
 {
     job->segments.stalls++;
     struct gm_key_public *losers = job->segments.losers;
@@ -223,9 +225,9 @@ enum gm_status gm_broker_segment_void_blamed(struct gm_broker *broker,
     }
     broker->offers_serial++;
     if (segment->plan.purpose == GM_SEGMENT_TRAIN)
-        gm_broker_stall_note(job, &lease->key);
-    else if (!gm_broker_segment_was_train(segment))
-        gm_broker_strike(job, &lease->key, 1);
+        gm_broker_job_stall_record(job, &lease->key);
+    else if (!gm_broker_segment_began_as_training(segment))
+        gm_broker_strikes_add_or_clear(job, &lease->key, 1);
     return gm_broker_segment_void(broker, job, segment, why);
 }
 
@@ -267,23 +269,23 @@ enum gm_status gm_broker_segment_mark_doubtful(struct gm_broker *broker, struct 
 {
     char name[GM_BROKER_SEGMENT_NAME_SIZE];
     const bool due = !segment->doubted && gm_broker_segment_is_in_weights(job, segment);
-    struct gm_broker_segment *dispute = gm_broker_dispute_of(job, segment);
+    struct gm_broker_segment *dispute = gm_broker_challenger_of(job, segment);
     /* The dispute's deadline restarts, since the segment's worker may be asked to answer only
        now. */
     if (!segment->doubted && dispute != NULL) {
         dispute->dispute.asked_unix_ms = broker->event->now.unix_ms;
-        gm_broker_segment_touch(job, dispute);
+        gm_broker_segment_mark_changed(job, dispute);
     }
     segment->doubted = true;
     segment->second = GM_BROKER_SECOND_NONE;
-    gm_broker_segment_touch(job, segment);
+    gm_broker_segment_mark_changed(job, segment);
     if (!due)
         return GM_OK;
     const uint64_t before_nano =
         gm_broker_job_doubtful(job) ? gm_broker_recheck_cost(broker, job).least_nano : 0;
     job->segments.suspect = segment->lease->key;
     job->step_mono_ms = broker->event->now.mono_ms;
-    gm_broker_stall_note(job, &segment->lease->key);
+    gm_broker_job_stall_record(job, &segment->lease->key);
     GM_TRY(gm_broker_unit(job)->chained ? steps_mark_doubtful(job, segment)
                                         : replica_mark_doubtful(broker, job, segment));
     const uint64_t after_nano = gm_broker_recheck_cost(broker, job).least_nano;
@@ -308,7 +310,7 @@ static bool had_same_feed(const struct gm_broker_job *job, const struct gm_broke
 static bool is_refuted(const struct gm_broker_job *job, const struct gm_broker_segment *twin)
 {
     const uint32_t head = gm_broker_job_head(job);
-    const uint32_t clean = gm_broker_provenance_find(job, GM_BROKER_STEPS_DOUBTFUL, 0, head);
+    const uint32_t clean = gm_broker_provenance_first_step(job, GM_BROKER_STEPS_DOUBTFUL, 0, head);
     if (gm_broker_divergence_claimed(job) && job->segments.claim == GM_BROKER_CLAIM_CONFIRMED &&
         clean == head && gm_broker_segment_end(twin) > head)
         return true; /* The twin claims to have passed a step that is confirmed to give NaN. */
@@ -328,7 +330,7 @@ enum gm_status gm_broker_second_run_close(struct gm_broker *broker, struct gm_br
         return gm_broker_segment_void(broker, job, second, "its claim of NaN is settled");
     if (gm_broker_segment_done(second) == 0)
         return gm_broker_segment_void(broker, job, second, "it has no step");
-    if (gm_broker_is_twin(job, second) && is_refuted(job, second))
+    if (gm_broker_is_parallel_replay(job, second) && is_refuted(job, second))
         return gm_broker_segment_void(broker, job, second, "the job's steps differ from it");
     return gm_broker_segment_pay(broker, job, second);
 }
@@ -337,9 +339,9 @@ enum gm_status gm_broker_segment_close(struct gm_broker *broker, struct gm_broke
                                        struct gm_broker_segment *segment)
 {
     /* A dispute is still open here only if the job has lost its blobs and cannot continue it. */
-    if (gm_broker_dispute_of(job, segment) != NULL)
+    if (gm_broker_challenger_of(job, segment) != NULL)
         GM_TRY(gm_broker_segment_mark_doubtful(broker, job, segment));
-    GM_TRY(unconfirmed_note(job, segment));
+    GM_TRY(segment_mark_unconfirmed(job, segment));
     return gm_broker_segment_pay(broker, job, segment);
 }
 
@@ -349,13 +351,13 @@ static bool run_survives_close(const struct gm_broker_job *job, const struct gm_
     if (job->broken)
         return false;
     return job->recheck.closing
-               ? gm_broker_outlives_job(job, run)
+               ? gm_broker_run_may_outlive_job(job, run)
                : gm_broker_segment_step(run) < step || gm_broker_run_survives_rewind(job, run);
 }
 
 /* Returns the next run to close, or NULL. Segments come first, so that the runs that dispute them
    still exist. */
-static struct gm_broker_segment *next_to_close(const struct gm_broker_job *job, uint32_t step)
+static struct gm_broker_segment *next_run_to_close(const struct gm_broker_job *job, uint32_t step)
 {
     struct gm_broker_segment *found = NULL;
     for (size_t i = 0; i < job->segments.count; i++) {
@@ -370,7 +372,7 @@ static struct gm_broker_segment *next_to_close(const struct gm_broker_job *job, 
 enum gm_status gm_broker_segments_close(struct gm_broker *broker, struct gm_broker_job *job,
                                         uint32_t step)
 {
-    for (struct gm_broker_segment *run; (run = next_to_close(job, step)) != NULL;) {
+    for (struct gm_broker_segment *run; (run = next_run_to_close(job, step)) != NULL;) {
         if (job->loaded && run->adopted)
             GM_TRY(gm_broker_segment_close(broker, job, run));
         else if (job->loaded && run->plan.purpose == GM_SEGMENT_REPLAY &&
@@ -380,6 +382,6 @@ enum gm_status gm_broker_segments_close(struct gm_broker *broker, struct gm_brok
             GM_TRY(gm_broker_segment_void(broker, job, run, "the job no longer needs it"));
     }
     for (size_t i = 0; job->recheck.closing && i < job->segments.count; i++)
-        GM_TRY(unconfirmed_note(job, job->segments.at[i]));
+        GM_TRY(segment_mark_unconfirmed(job, job->segments.at[i]));
     return GM_OK;
 }

@@ -18,7 +18,7 @@ enum gm_status gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_
                                      struct gm_broker_segment *dispute,
                                      enum gm_broker_party loser) GM_MUST_USE;
 /* Records that the key's segment has failed and delayed the job. */
-void gm_broker_stall_note(struct gm_broker_job *job, const struct gm_key_public *key);
+void gm_broker_job_stall_record(struct gm_broker_job *job, const struct gm_key_public *key);
 
 /* Each of the next six functions frees the segment, and voiding it also voids the segments that
    began from its state. */

@@ -47,7 +47,7 @@ static bool segment_awaits_shards(const struct gm_broker_job *job)
 
 /* Whether a segment would finish the step much sooner than the trusted worker, which may have to
    compute or replay every remaining shard. A step that checks another worker is never given up. */
-static bool segment_is_sooner(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool is_segment_faster(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_job_supply *supply = &job->segments.supply;
     return job->takeover.step_count < attempts_max(broker) && !gm_broker_job_repeats(job) &&
@@ -59,10 +59,10 @@ static bool segment_is_sooner(const struct gm_broker *broker, const struct gm_br
 /* Whether to abandon a step that has begun in shards. It always is if no trusted worker can confirm
    them, as they would wait forever. In either case, shards under way get time to earn their pay
    first. */
-static bool gives_step_up(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool should_abandon_step(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     if (job->segments.supply.replayable)
-        return segment_is_sooner(broker, job) && !gm_broker_job_awaits_tasks(broker, job);
+        return is_segment_faster(broker, job) && !gm_broker_job_awaits_tasks(broker, job);
     return broker->event->now.mono_ms - job->step_mono_ms >= broker->config.lease_ms_min ||
            !gm_broker_job_awaits_work(broker, job);
 }
@@ -70,7 +70,7 @@ static bool gives_step_up(const struct gm_broker *broker, const struct gm_broker
 enum gm_status gm_broker_takeover_tick(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const struct gm_task_id evaluation = {GM_TASK_EVALUATE, job->step, 0, 0};
-    if (!segment_awaits_shards(job) || !gives_step_up(broker, job))
+    if (!segment_awaits_shards(job) || !should_abandon_step(broker, job))
         return GM_OK;
     /* A pending evaluation is added again below, since a segment does not evaluate the state that
        it begins with. */
@@ -91,11 +91,12 @@ enum gm_status gm_broker_takeover_tick(struct gm_broker *broker, struct gm_broke
 bool gm_broker_shards_withheld(const struct gm_broker *broker, const struct gm_broker_job *job,
                                const struct gm_broker_parked *request)
 {
-    if (!request->house && segment_awaits_shards(job) && segment_is_sooner(broker, job))
+    if (!request->house && segment_awaits_shards(job) && is_segment_faster(broker, job))
         return true;
     if (!request->house && !broker->roster.closed)
         return false;
-    const double own_ms = shard_ms(job, gm_broker_pace(broker, job, &request->key, request->slot));
+    const double own_ms =
+        shard_ms(job, gm_broker_slot_rate(broker, job, &request->key, request->slot));
     return (double)(broker->event->now.mono_ms - job->step_mono_ms) < own_ms &&
            gm_fit_is_straggler(own_ms, 1, job->segments.supply.provider_shard_ms, shards_left(job));
 }
@@ -110,15 +111,16 @@ bool gm_broker_may_take_over(const struct gm_broker *broker, const struct gm_bro
     const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
     if (!gm_broker_is_house(broker, &lease->key))
         return false;
-    const double slow_ms = shard_ms(job, gm_broker_pace(broker, job, &lease->key, lease->slot));
+    const double slow_ms =
+        shard_ms(job, gm_broker_slot_rate(broker, job, &lease->key, lease->slot));
     const double ran_ms = (double)((int64_t)broker->event->now.mono_ms - lease->granted_mono_ms);
     /* An overdue shard is expected to need as much more time as it is already late. */
     return slow_ms > 0 && gm_fit_is_straggler(slow_ms, fabs(1 - ran_ms / slow_ms),
                                               gm_broker_provider_shard_ms(broker, job, request), 1);
 }
 
-enum gm_status gm_broker_take_over(struct gm_broker *broker, struct gm_broker_job *job,
-                                   struct gm_broker_task *task)
+enum gm_status gm_broker_trusted_task_requeue(struct gm_broker *broker, struct gm_broker_job *job,
+                                              struct gm_broker_task *task)
 {
     job->takeover.shard_count++;
     return gm_broker_job_reset(broker, job, task);

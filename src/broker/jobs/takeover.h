@@ -16,8 +16,8 @@ bool gm_broker_may_take_over(const struct gm_broker *broker, const struct gm_bro
                              const struct gm_broker_parked *request);
 /* Ends the lease of the trusted worker that is computing `task`, without blaming it. A new task
    takes the place of `task`. */
-enum gm_status gm_broker_take_over(struct gm_broker *broker, struct gm_broker_job *job,
-                                   struct gm_broker_task *task) GM_MUST_USE;
+enum gm_status gm_broker_trusted_task_requeue(struct gm_broker *broker, struct gm_broker_job *job,
+                                              struct gm_broker_task *task) GM_MUST_USE;
 
 /* Gives up a step that has begun in shards, if a segment should compute it instead. */
 enum gm_status gm_broker_takeover_tick(struct gm_broker *broker,

@@ -17,7 +17,7 @@ enum {
     DECLINE_MS = 60000,
 };
 
-void gm_broker_upload_cap_note(struct gm_broker_slot *slot, uint64_t bytes_per_s, uint64_t mono_ms)
+void gm_broker_upload_cap_set(struct gm_broker_slot *slot, uint64_t bytes_per_s, uint64_t mono_ms)
 {
     const uint64_t cap =
         bytes_per_s != 0 && bytes_per_s < BYTES_PER_S_MIN ? BYTES_PER_S_MIN : bytes_per_s;
@@ -44,8 +44,9 @@ uint64_t gm_broker_capped_ms(const struct gm_broker *broker, const struct gm_bro
     return cap != 0 ? bytes / cap * 1000 * SHARED_TIMES : 0;
 }
 
-bool gm_broker_is_declined(const struct gm_broker *broker, const struct gm_broker_lease *lease,
-                           const struct gm_msg_release *release)
+bool gm_broker_lease_is_declined(const struct gm_broker *broker,
+                                 const struct gm_broker_lease *lease,
+                                 const struct gm_msg_release *release)
 {
     return release->declined != 0 && lease->state == GM_BROKER_LEASE_LIVE &&
            (lease->segment == NULL || (gm_broker_segment_done(lease->segment) == 0 &&
@@ -53,7 +54,7 @@ bool gm_broker_is_declined(const struct gm_broker *broker, const struct gm_broke
            (int64_t)broker->event->now.mono_ms - lease->granted_mono_ms < DECLINE_MS;
 }
 
-enum gm_status gm_broker_decline(struct gm_broker *broker, struct gm_broker_lease *lease)
+enum gm_status gm_broker_declined_lease_end(struct gm_broker *broker, struct gm_broker_lease *lease)
 {
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
     GM_TRY(gm_broker_lease_end(broker, lease, "its worker declined it"));

@@ -9,8 +9,8 @@
 #include "broker/state/table.h"
 #include "trust/cbor/cbor.h"
 
-static enum gm_status word_resolve(const struct gm_broker *broker, struct gm_bytes word,
-                                   struct gm_buf *out, struct gm_error *err)
+static enum gm_status worker_or_group_resolve(const struct gm_broker *broker, struct gm_bytes word,
+                                              struct gm_buf *out, struct gm_error *err)
 {
     struct gm_key_public key;
     char hex[GM_KEY_HEX_SIZE];
@@ -19,7 +19,7 @@ static enum gm_status word_resolve(const struct gm_broker *broker, struct gm_byt
         if (!gm_broker_has_role(broker, &key, GM_ROLE_WORKER))
             return gm_error_set(err, GM_USAGE, "%.*s may not work for this broker",
                                 (int)word.size_bytes, (const char *)word.data);
-        word = gm_names_view(gm_key_public_hex(hex, &key));
+        word = gm_names_from_text(gm_key_public_hex(hex, &key));
     }
     gm_buf_append(out, ",", out->size_bytes > 0);
     gm_buf_append(out, word.data, word.size_bytes);
@@ -37,7 +37,7 @@ enum gm_status gm_broker_admitted_resolve(struct gm_broker *broker, struct gm_by
     *refused = false;
     gm_buf_init(&list, GM_ADMITTED_BYTES_MAX);
     for (struct gm_bytes word; !*refused && gm_names_next(&workers, &word);)
-        *refused = word_resolve(broker, word, &list, &err) != GM_OK;
+        *refused = worker_or_group_resolve(broker, word, &list, &err) != GM_OK;
     const enum gm_status status = gm_broker_out_copy(broker->out, gm_buf_view(&list), out);
     gm_buf_fini(&list);
     if (status != GM_OK || !*refused)
@@ -74,8 +74,9 @@ static bool is_present(const struct gm_broker *broker, const struct gm_broker_pe
     return false;
 }
 
-bool gm_broker_admitted_text(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             char out[static GM_WIRE_TEXT_MAX])
+bool gm_broker_admitted_workers_text(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job,
+                                     char out[static GM_WIRE_TEXT_MAX])
 {
     size_t present = 0;
     if (job->workers.size_bytes == 0)

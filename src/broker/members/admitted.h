@@ -13,7 +13,8 @@ enum gm_status gm_broker_admitted_ask(struct gm_broker *broker,
                                       const struct gm_msg_admitted_ask *ask) GM_MUST_USE;
 /* Writes a sentence about a restricted job's workers, for the verb `explain`. Returns false if the
    job is not restricted. */
-bool gm_broker_admitted_text(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             char out[static GM_WIRE_TEXT_MAX]);
+bool gm_broker_admitted_workers_text(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job,
+                                     char out[static GM_WIRE_TEXT_MAX]);
 
 #endif

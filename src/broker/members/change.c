@@ -9,10 +9,10 @@
 
 static bool is_none(struct gm_bytes text)
 {
-    return gm_names_have(gm_names_view("none"), text);
+    return gm_names_have(gm_names_from_text("none"), text);
 }
 
-static void number_set(uint64_t *field, uint64_t value)
+static void number_set_if_given(uint64_t *field, uint64_t value)
 {
     if (value != GM_AS_IT_IS)
         *field = value;
@@ -22,18 +22,19 @@ static enum gm_status fields_set(const struct gm_broker *broker,
                                  const struct gm_msg_member_set *set,
                                  struct gm_broker_member *member, struct gm_error *err)
 {
-    number_set(&member->roles, set->roles);
-    number_set(&member->weight, set->weight);
-    number_set(&member->jobs_max, set->jobs_max);
-    number_set(&member->stage_bytes_max, set->stage_bytes_max);
-    number_set(&member->requests_per_s, set->requests_per_s);
+    number_set_if_given(&member->roles, set->roles);
+    number_set_if_given(&member->weight, set->weight);
+    number_set_if_given(&member->jobs_max, set->jobs_max);
+    number_set_if_given(&member->stage_bytes_max, set->stage_bytes_max);
+    number_set_if_given(&member->requests_per_s, set->requests_per_s);
     if (member->roles == 0 || member->roles > GM_ROLES_ALL || member->weight > GM_MEMBER_WEIGHT_MAX)
         return gm_error_set(err, GM_USAGE, "a member needs a role, and a weight of at most %d",
                             GM_MEMBER_WEIGHT_MAX);
     if (is_none(set->name))
         member->name[0] = '\0';
     else if (set->name.size_bytes > 0)
-        GM_TRY(gm_broker_name_take(broker, set->name, &member->key, true, member->name, err));
+        GM_TRY(
+            gm_broker_unused_name_copy(broker, set->name, &member->key, true, member->name, err));
     if (set->groups.size_bytes > 0)
         member->groups[0] = '\0';
     return is_none(set->groups)

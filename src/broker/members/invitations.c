@@ -18,14 +18,15 @@ static struct gm_hash id_of(const uint8_t code[static GM_INVITATION_CODE_BYTES])
     return gm_blake3_derive("gradmill 2026-12-26 invitation 1", code, GM_INVITATION_CODE_BYTES);
 }
 
-static struct gm_broker_invitation *find(const struct gm_broker *broker, const struct gm_hash *id)
+static struct gm_broker_invitation *invitation_find(const struct gm_broker *broker,
+                                                    const struct gm_hash *id)
 {
     int found;
-    const size_t at = gm_broker_invitation_place(broker, id, &found);
+    const size_t at = gm_broker_invitation_index_find(broker, id, &found);
     return found ? broker->roster.invitations[at] : NULL;
 }
 
-static enum gm_status expired_drop(struct gm_broker *broker)
+static enum gm_status expired_invitations_drop(struct gm_broker *broker)
 {
     for (size_t i = broker->roster.invitation_count; i-- > 0;) {
         struct gm_broker_invitation *invitation = broker->roster.invitations[i];
@@ -56,18 +57,20 @@ static enum gm_status invitation_fill(const struct gm_broker *broker,
                             "a name is for one key, so an invitation with --name has one use; "
                             "--group can name several");
     if (invite->name.size_bytes > 0)
-        GM_TRY(gm_broker_name_take(broker, invite->name, NULL, true, out->name, err));
+        GM_TRY(gm_broker_unused_name_copy(broker, invite->name, NULL, true, out->name, err));
     return gm_broker_groups_add(broker, invite->groups, out->name, out->groups, err);
 }
 
-enum gm_status gm_broker_invite(struct gm_broker *broker, const struct gm_msg_invite *invite,
-                                struct gm_hash *id, struct gm_error *err)
+enum gm_status gm_broker_invitation_create(struct gm_broker *broker,
+                                           const struct gm_msg_invite *invite, struct gm_hash *id,
+                                           struct gm_error *err)
 {
     struct gm_broker_invitation invitation = {.id = id_of(invite->code)};
     *id = invitation.id;
-    if (find(broker, id) != NULL || invitation_fill(broker, invite, &invitation, err) != GM_OK)
+    if (invitation_find(broker, id) != NULL ||
+        invitation_fill(broker, invite, &invitation, err) != GM_OK)
         return GM_OK;
-    GM_TRY(expired_drop(broker));
+    GM_TRY(expired_invitations_drop(broker));
     invitation.first_version = gm_broker_members_version(broker);
     return gm_broker_invitation_store(broker, &invitation);
 }
@@ -78,7 +81,7 @@ static const struct gm_broker_invitation *invitation_find_by_text(const struct g
     uint8_t bytes[GM_INVITATION_CODE_BYTES];
     if (gm_hex_decode(bytes, sizeof bytes, text)) {
         const struct gm_hash id = id_of(bytes);
-        return find(broker, &id);
+        return invitation_find(broker, &id);
     }
     const bool is_id = gm_hex_decode(bytes, GM_INVITATION_ID_BYTES, text);
     for (size_t i = 0; is_id && i < broker->roster.invitation_count; i++) {
@@ -88,8 +91,9 @@ static const struct gm_broker_invitation *invitation_find_by_text(const struct g
     return NULL;
 }
 
-enum gm_status gm_broker_revoke(struct gm_broker *broker, const struct gm_msg_revoke *revoke,
-                                struct gm_hash *id, struct gm_error *err)
+enum gm_status gm_broker_invitation_revoke(struct gm_broker *broker,
+                                           const struct gm_msg_revoke *revoke, struct gm_hash *id,
+                                           struct gm_error *err)
 {
     char text[GM_WIRE_TEXT_MAX + 1];
     (void)snprintf(text, sizeof text, "%.*s", (int)revoke->which.size_bytes,
@@ -123,30 +127,31 @@ static const char *invitation_refusal_reason(const struct gm_broker *broker,
     return gm_broker_invitation_usable(broker, invitation) ? NULL : "has expired";
 }
 
-static enum gm_status member_grant(const struct gm_broker *broker,
-                                   const struct gm_broker_invitation *invitation,
-                                   struct gm_bytes wanted_name, struct gm_broker_member *member,
-                                   struct gm_error *err)
+static enum gm_status invitation_rights_grant(const struct gm_broker *broker,
+                                              const struct gm_broker_invitation *invitation,
+                                              struct gm_bytes wanted_name,
+                                              struct gm_broker_member *member, struct gm_error *err)
 {
     member->roles |= invitation->roles;
     if (invitation->name[0] != '\0')
         memcpy(member->name, invitation->name, sizeof member->name);
     else if (member->joined_unix_ms == 0 && wanted_name.size_bytes > 0)
-        GM_TRY(gm_broker_name_take(broker, wanted_name, &member->key, false, member->name, err));
+        GM_TRY(gm_broker_unused_name_copy(broker, wanted_name, &member->key, false, member->name,
+                                          err));
     if (member->joined_unix_ms == 0)
         member->joined_unix_ms = broker->event->now.unix_ms;
-    return gm_broker_groups_add(broker, gm_names_view(invitation->groups), member->name,
+    return gm_broker_groups_add(broker, gm_names_from_text(invitation->groups), member->name,
                                 member->groups, err);
 }
 
 /* A worker that runs as a service redeems its invitation at every start, so an existing member gets
    no error for an outdated one. */
-enum gm_status gm_broker_redeem(struct gm_broker *broker, const struct gm_msg_redeem *redeem,
-                                struct gm_error *err)
+enum gm_status gm_broker_invitation_redeem(struct gm_broker *broker,
+                                           const struct gm_msg_redeem *redeem, struct gm_error *err)
 {
     const struct gm_key_public *key = &broker->event->peer;
     const struct gm_hash id = id_of(redeem->code);
-    const struct gm_broker_invitation *found = find(broker, &id);
+    const struct gm_broker_invitation *found = invitation_find(broker, &id);
     const struct gm_broker_member *record = gm_broker_member_record(broker, key);
     const struct gm_broker_member *before = gm_broker_member_find(broker, key);
     const char *flaw = invitation_refusal_reason(broker, found, record);
@@ -164,7 +169,7 @@ enum gm_status gm_broker_redeem(struct gm_broker *broker, const struct gm_msg_re
         member = *before;
     else if (record != NULL)
         member.decided_version = record->decided_version;
-    if (member_grant(broker, found, redeem->name, &member, err) != GM_OK ||
+    if (invitation_rights_grant(broker, found, redeem->name, &member, err) != GM_OK ||
         (before != NULL && before->roles == member.roles &&
          strcmp(before->name, member.name) == 0 && strcmp(before->groups, member.groups) == 0))
         return GM_OK;

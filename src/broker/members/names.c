@@ -18,7 +18,7 @@ static bool is_made_of(struct gm_bytes text, const char *characters)
     return true;
 }
 
-static bool is_prefix(struct gm_bytes text)
+static bool is_key_hex_prefix(struct gm_bytes text)
 {
     return text.size_bytes >= PREFIX_DIGITS_MIN && text.size_bytes < GM_KEY_HEX_SIZE &&
            is_made_of(text, DIGITS "abcdefABCDEF");
@@ -26,7 +26,7 @@ static bool is_prefix(struct gm_bytes text)
 
 static bool is_named(const char *name, struct gm_bytes wanted)
 {
-    return gm_names_have(gm_names_view(name), wanted);
+    return gm_names_have(gm_names_from_text(name), wanted);
 }
 
 static enum gm_status name_check(struct gm_bytes name, struct gm_error *err)
@@ -38,10 +38,10 @@ static enum gm_status name_check(struct gm_bytes name, struct gm_error *err)
                             "\"%.*s\" cannot be a name: use 1 to %d ASCII letters, digits, '.', "
                             "'_', '-' and '@', and do not begin with '-'",
                             size, (const char *)name.data, GM_MEMBER_NAME_SIZE - 1);
-    if (is_prefix(name) || is_named("none,any", name))
-        return gm_error_set(err, GM_USAGE, "\"%.*s\" cannot be a name: %s", size,
-                            (const char *)name.data,
-                            is_prefix(name) ? "it looks like a key" : "the word is reserved");
+    if (is_key_hex_prefix(name) || is_named("none,any", name))
+        return gm_error_set(
+            err, GM_USAGE, "\"%.*s\" cannot be a name: %s", size, (const char *)name.data,
+            is_key_hex_prefix(name) ? "it looks like a key" : "the word is reserved");
     return GM_OK;
 }
 
@@ -93,9 +93,10 @@ static bool group_used(const struct gm_broker *broker, struct gm_bytes name, boo
     return used;
 }
 
-enum gm_status gm_broker_name_take(const struct gm_broker *broker, struct gm_bytes name,
-                                   const struct gm_key_public *key, bool by_operator,
-                                   char out[static GM_MEMBER_NAME_SIZE], struct gm_error *err)
+enum gm_status gm_broker_unused_name_copy(const struct gm_broker *broker, struct gm_bytes name,
+                                          const struct gm_key_public *key, bool by_operator,
+                                          char out[static GM_MEMBER_NAME_SIZE],
+                                          struct gm_error *err)
 {
     GM_TRY(name_check(name, err));
     if (name_used(broker, name, key, !by_operator) || group_used(broker, name, !by_operator))
@@ -139,7 +140,7 @@ struct search {
     bool ambiguous;
 };
 
-static void prefix_try(struct search *search, const struct gm_key_public *key)
+static void key_prefix_match(struct search *search, const struct gm_key_public *key)
 {
     char hex[GM_KEY_HEX_SIZE];
     if (strncasecmp(gm_key_public_hex(hex, key), (const char *)search->prefix.data,
@@ -149,20 +150,20 @@ static void prefix_try(struct search *search, const struct gm_key_public *key)
     search->found = key;
 }
 
-static void prefix_search(const struct gm_broker *broker, bool all, struct search *search)
+static void key_prefix_search(const struct gm_broker *broker, bool all, struct search *search)
 {
     for (size_t i = 0; i < broker->roster.member_count; i++) {
         if (all || !broker->roster.members[i]->removed)
-            prefix_try(search, &broker->roster.members[i]->key);
+            key_prefix_match(search, &broker->roster.members[i]->key);
     }
     for (size_t i = 0; i < broker->config.house_count; i++)
-        prefix_try(search, &broker->config.house[i]);
+        key_prefix_match(search, &broker->config.house[i]);
     for (size_t i = 0; all && i < broker->worker_count; i++)
-        prefix_try(search, &broker->workers[i]->key);
+        key_prefix_match(search, &broker->workers[i]->key);
     for (size_t i = 0; all && i < broker->peer_count; i++)
-        prefix_try(search, &broker->peers[i]->key);
+        key_prefix_match(search, &broker->peers[i]->key);
     for (size_t i = 0; all && i < broker->job_count; i++)
-        prefix_try(search, &broker->jobs[i]->owner);
+        key_prefix_match(search, &broker->jobs[i]->owner);
 }
 
 /* Finds a key by name. A current member wins over removed ones, and among those the one that was
@@ -191,8 +192,8 @@ enum gm_status gm_broker_key_resolve(const struct gm_broker *broker, struct gm_b
     (void)snprintf(text, sizeof text, "%.*s", (int)who.size_bytes, (const char *)who.data);
     if (gm_hex_decode(out->bytes, GM_KEY_SIZE, text))
         return GM_OK;
-    if (is_prefix(who))
-        prefix_search(broker, all, &search);
+    if (is_key_hex_prefix(who))
+        key_prefix_search(broker, all, &search);
     else
         search.found = name_search(broker, who, all);
     if (search.ambiguous)

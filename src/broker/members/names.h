@@ -8,10 +8,10 @@
 /* Validates a name for `key`, or for an invitation if that is NULL, and copies it to `out`. The
    operator may reuse a removed member's name; a key that names itself may not. Returns GM_USAGE if
    the name is invalid, and GM_EXISTS if it is taken. */
-enum gm_status gm_broker_name_take(const struct gm_broker *broker, struct gm_bytes name,
-                                   const struct gm_key_public *key, bool by_operator,
-                                   char out[static GM_MEMBER_NAME_SIZE],
-                                   struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_broker_unused_name_copy(const struct gm_broker *broker, struct gm_bytes name,
+                                          const struct gm_key_public *key, bool by_operator,
+                                          char out[static GM_MEMBER_NAME_SIZE],
+                                          struct gm_error *err) GM_MUST_USE;
 /* Appends those of `groups` that the list `out` lacks. `own` is the member's name, which no group
    may have. */
 enum gm_status gm_broker_groups_add(const struct gm_broker *broker, struct gm_bytes groups,

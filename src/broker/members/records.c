@@ -82,7 +82,7 @@ static enum gm_status record_publish(struct gm_broker *broker, struct record rec
     const struct gm_entry entry = broker->out->entries[broker->out->entry_count - 1];
     if (record.kind != GM_ENTRY_INVITATION && broker->config.partition == 1)
         GM_TRY(gm_broker_members_broadcast(broker, &entry));
-    return gm_broker_ledger_revise(broker);
+    return gm_broker_ledger_revision_bump(broker);
 }
 
 /* ---- in memory ---- */
@@ -93,8 +93,8 @@ static int compare_invitation(const void *id, const void *element)
     return memcmp(id, invitation->id.bytes, GM_HASH_SIZE);
 }
 
-size_t gm_broker_invitation_place(const struct gm_broker *broker, const struct gm_hash *id,
-                                  int *found)
+size_t gm_broker_invitation_index_find(const struct gm_broker *broker, const struct gm_hash *id,
+                                       int *found)
 {
     return gm_list_find((void *const *)broker->roster.invitations, broker->roster.invitation_count,
                         id->bytes, compare_invitation, found);
@@ -117,7 +117,7 @@ static enum gm_status invitation_set(struct gm_broker *broker,
                                      const struct gm_broker_invitation *invitation)
 {
     int found;
-    const size_t at = gm_broker_invitation_place(broker, &invitation->id, &found);
+    const size_t at = gm_broker_invitation_index_find(broker, &invitation->id, &found);
     struct gm_broker_invitation *own =
         found ? broker->roster.invitations[at] : gm_mem_new(1, sizeof *own);
     if (own == NULL)
@@ -254,7 +254,7 @@ enum gm_status gm_broker_members_load(struct gm_broker *broker, const struct gm_
     return GM_OK;
 }
 
-enum gm_status gm_broker_members_take(struct gm_broker *broker, const struct gm_entry *entry)
+enum gm_status gm_broker_member_entry_apply(struct gm_broker *broker, const struct gm_entry *entry)
 {
     struct gm_cbor_reader r;
     gm_cbor_reader_init(&r, entry->value, &broker->out->err);

@@ -14,7 +14,7 @@ enum { ROW_BYTES_MAX = 4096, PARTITIONS_RETRY_MS = 500 };
 
 static void names_write(struct gm_buf *out, const char *field, const char *names)
 {
-    struct gm_bytes list = gm_names_view(names);
+    struct gm_bytes list = gm_names_from_text(names);
     gm_json_write_open(out, field, '[');
     for (struct gm_bytes item; gm_names_next(&list, &item);) {
         char name[GM_MEMBER_NAME_SIZE];
@@ -75,7 +75,7 @@ static enum gm_status listing_reply(struct gm_broker *broker, bool members,
     memcpy(key.bytes, first, GM_KEY_BYTES);
     memcpy(id.bytes, first, GM_KEY_BYTES);
     size_t at = members ? gm_broker_member_index(broker, &key, &found)
-                        : gm_broker_invitation_place(broker, &id, &found);
+                        : gm_broker_invitation_index_find(broker, &id, &found);
     const size_t count = members ? broker->roster.member_count : broker->roster.invitation_count;
     const size_t end = all ? count : at + (found != 0);
     gm_buf_init(&rows, GM_LISTING_BYTES_MAX);
@@ -99,12 +99,13 @@ static enum gm_status listing_reply(struct gm_broker *broker, bool members,
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
-static enum gm_status redeemed_reply(struct gm_broker *broker)
+static enum gm_status invitation_redeemed_reply(struct gm_broker *broker)
 {
     const struct gm_broker_member *member = gm_broker_member_find(broker, &broker->event->peer);
     struct gm_message reply = {.type = GM_MESSAGE_REDEEMED, .redeemed.roles = member->roles};
-    GM_TRY(gm_broker_out_copy(broker->out, gm_names_view(member->name), &reply.redeemed.name));
-    GM_TRY(gm_broker_out_copy(broker->out, gm_names_view(member->groups), &reply.redeemed.groups));
+    GM_TRY(gm_broker_out_copy(broker->out, gm_names_from_text(member->name), &reply.redeemed.name));
+    GM_TRY(gm_broker_out_copy(broker->out, gm_names_from_text(member->groups),
+                              &reply.redeemed.groups));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
@@ -127,11 +128,11 @@ enum gm_status gm_broker_members_request(struct gm_broker *broker)
     if (change)
         GM_TRY(gm_broker_member_change(broker, &message->member_set, &key, &err));
     else if (redeem)
-        GM_TRY(gm_broker_redeem(broker, &message->redeem, &err));
+        GM_TRY(gm_broker_invitation_redeem(broker, &message->redeem, &err));
     else if (message->type == GM_MESSAGE_INVITE)
-        GM_TRY(gm_broker_invite(broker, &message->invite, &id, &err));
+        GM_TRY(gm_broker_invitation_create(broker, &message->invite, &id, &err));
     else
-        GM_TRY(gm_broker_revoke(broker, &message->revoke, &id, &err));
+        GM_TRY(gm_broker_invitation_revoke(broker, &message->revoke, &id, &err));
     if (err.status != GM_OK)
         return gm_broker_out_error(broker->out, handle, err.status, 0, "%s", err.text);
     /* The client is told to retry, and gets its success only once all partitions have the
@@ -139,6 +140,6 @@ enum gm_status gm_broker_members_request(struct gm_broker *broker)
     if ((change || redeem) && !gm_broker_members_delivered(broker))
         return gm_broker_out_error(broker->out, handle, GM_BUSY, PARTITIONS_RETRY_MS,
                                    "the change is stored, and on its way to the other partitions");
-    return redeem ? redeemed_reply(broker)
+    return redeem ? invitation_redeemed_reply(broker)
                   : listing_reply(broker, change, change ? key.bytes : id.bytes, false);
 }

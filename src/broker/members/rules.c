@@ -115,7 +115,7 @@ static bool has_jobs(const struct gm_broker *broker, const struct gm_key_public 
            broker->buyers.at[at]->has_jobs;
 }
 
-static unsigned classes_of(const struct gm_broker *broker, const struct gm_key_public *key)
+static unsigned access_classes_of(const struct gm_broker *broker, const struct gm_key_public *key)
 {
     if (gm_key_public_equal(key, &broker->config.key->public_key))
         return ANYONE | MEMBER | OPERATOR;
@@ -135,7 +135,7 @@ static unsigned classes_of(const struct gm_broker *broker, const struct gm_key_p
 bool gm_broker_has_role(const struct gm_broker *broker, const struct gm_key_public *key,
                         uint64_t roles)
 {
-    return (classes_of(broker, key) & roles) != 0;
+    return (access_classes_of(broker, key) & roles) != 0;
 }
 
 bool gm_broker_serves(const struct gm_broker *broker, const struct gm_key_public *key)
@@ -187,7 +187,7 @@ enum gm_status gm_broker_may_send(const struct gm_broker *broker, const struct g
         return gm_error_set(err, GM_PEER, "%s is not a request for this broker",
                             gm_message_name(type));
     const struct rule *rule = &rules[type];
-    if ((classes_of(broker, key) & rule->who) == 0)
+    if ((access_classes_of(broker, key) & rule->who) == 0)
         return refusal_error_set(broker, key, rule, err);
     const struct gm_broker_worker *worker =
         rule->honest ? gm_broker_worker_find(broker, key) : NULL;

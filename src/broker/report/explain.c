@@ -110,7 +110,7 @@ static void segments_explain(const struct gm_broker *broker, const struct gm_bro
     if (job->segments.count > shown)
         line_print(out, "it has %zu open segments in all", job->segments.count);
     const struct gm_key_public *awaited = &job->segments.supply.awaited;
-    if (gm_broker_key_serves_others(broker, job, awaited))
+    if (gm_broker_key_is_busy_elsewhere(broker, job, awaited))
         line_print(out, "its second run is queued at key %s, which serves another job%s",
                    gm_key_public_hex(hex, awaited),
                    broker->config.draws_evenly || job->segments.second.choice == GM_SECOND_NAMED
@@ -118,8 +118,8 @@ static void segments_explain(const struct gm_broker *broker, const struct gm_bro
                        : "; a broker with --draw even would take an idle key");
 }
 
-static void unreached_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
-                           struct gm_buf *out)
+static void unreached_notes_write(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  struct gm_buf *out)
 {
     const struct gm_assurance known = gm_broker_assurance(broker, job);
     char text[GM_ASSURANCE_CHARS] = "";
@@ -137,10 +137,10 @@ static void job_explain(const struct gm_broker *broker, const struct gm_broker_j
     line_print(out, "job %s: %s", job->loaded ? job->recipe.name : "?", text);
     anomalies_explain(broker, NULL, &job->id, out);
     slow_leases_explain(broker, job, out);
-    unreached_tell(broker, job, out);
+    unreached_notes_write(broker, job, out);
     if (job->state != GM_JOB_RUNNING || job->broken)
         return;
-    if (gm_broker_admitted_text(broker, job, text))
+    if (gm_broker_admitted_workers_text(broker, job, text))
         line_print(out, "%s", text);
     segments_explain(broker, job, out);
     if (gm_broker_job_over(job))
@@ -321,7 +321,7 @@ static void worker_explain(const struct gm_broker *broker, const struct gm_key_p
             "shard, every shard of that size is replayed before it counts (segments are audited "
             "more often instead)",
             gm_text_from_count(count, worker->verified_flops), broker->config.replay_first);
-    if (gm_broker_unanswered_key(broker, key))
+    if (gm_broker_key_has_unanswered_audit(broker, key))
         line_print(
             out,
             "it left an audit challenge unanswered, or a job ended while its result was "

@@ -186,7 +186,7 @@ struct selection {
     } states[STATES_MAX];
 };
 
-static void state_count(struct selection *selection, const char *state)
+static void state_count_increment(struct selection *selection, const char *state)
 {
     size_t i = 0;
     while (selection->states[i].name != NULL && strcmp(selection->states[i].name, state) != 0)
@@ -207,7 +207,7 @@ static enum gm_status rows_select(const struct gm_listing *listing,
         if (!row_matches(&row, query->filter))
             continue;
         const char *state = query->by_activity ? row.activity : row.state;
-        state_count(selection, state);
+        state_count_increment(selection, state);
         if (query->state[0] != '\0' && strcmp(query->state, state) != 0)
             continue;
         struct place *place = &selection->places[selection->matched++];

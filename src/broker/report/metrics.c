@@ -54,7 +54,7 @@ static void keys_count(const struct gm_broker *broker, struct gm_broker_census *
     }
 }
 
-struct gm_broker_census gm_broker_census_take(const struct gm_broker *broker, uint64_t mono_ms)
+struct gm_broker_census gm_broker_census_compute(const struct gm_broker *broker, uint64_t mono_ms)
 {
     struct gm_broker_census census = {0};
     for (size_t i = 0; i < broker->job_count; i++)
@@ -228,7 +228,7 @@ static uint64_t pending_audit_count(const struct gm_broker *broker)
 void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now,
                        struct gm_buf *out)
 {
-    const struct gm_broker_census census = gm_broker_census_take(broker, now.mono_ms);
+    const struct gm_broker_census census = gm_broker_census_compute(broker, now.mono_ms);
     counts_put(broker, out);
     census_put(&census, out);
     machines_put(broker, now.mono_ms, out);

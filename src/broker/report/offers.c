@@ -19,7 +19,7 @@ static int compare(const struct gm_key_public *key, uint64_t slot, const uint8_t
     return order != 0 ? order : (slot > other_slot) - (slot < other_slot);
 }
 
-static bool is_offered(const struct gm_broker *broker, const struct gm_broker_peer *peer)
+static bool is_worker_listable(const struct gm_broker *broker, const struct gm_broker_peer *peer)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
     const struct gm_broker_member *member = gm_broker_member_record(broker, &peer->key);
@@ -27,13 +27,15 @@ static bool is_offered(const struct gm_broker *broker, const struct gm_broker_pe
            (member == NULL || (!member->banned && !(member->removed && broker->roster.closed)));
 }
 
-static const struct gm_broker_peer *next_find(const struct gm_broker *broker,
-                                              const struct gm_msg_offer_ask *ask, uint32_t *slot,
-                                              struct gm_broker_description *said)
+static const struct gm_broker_peer *next_online_device_find(const struct gm_broker *broker,
+                                                            const struct gm_msg_offer_ask *ask,
+                                                            uint32_t *slot,
+                                                            struct gm_broker_description *said)
 {
     for (size_t i = 0; i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
-        if (memcmp(peer->key.bytes, ask->key, GM_KEY_BYTES) < 0 || !is_offered(broker, peer))
+        if (memcmp(peer->key.bytes, ask->key, GM_KEY_BYTES) < 0 ||
+            !is_worker_listable(broker, peer))
             continue;
         for (*slot = 0; *slot < GM_SLOTS_MAX; ++*slot) {
             if (compare(&peer->key, *slot, ask->key, ask->slot) > 0 &&
@@ -63,7 +65,7 @@ enum gm_status gm_broker_offer_ask(struct gm_broker *broker, const struct gm_msg
     struct gm_msg_offer *offer = &reply.offer;
     struct gm_broker_description said;
     uint32_t number = 0;
-    const struct gm_broker_peer *peer = next_find(broker, ask, &number, &said);
+    const struct gm_broker_peer *peer = next_online_device_find(broker, ask, &number, &said);
     if (peer == NULL)
         return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);

@@ -22,7 +22,7 @@ uint64_t gm_broker_workers_known(const struct gm_broker *broker)
     if (!is_operator(broker, &broker->event->peer))
         return 0;
     for (size_t i = 0; i < broker->peer_count; i++)
-        known += gm_broker_worker_is_here(broker, broker->peers[i], broker->event->now.mono_ms) &&
+        known += gm_broker_worker_is_listed(broker, broker->peers[i], broker->event->now.mono_ms) &&
                  gm_broker_worker_find(broker, &broker->peers[i]->key) == NULL;
     return known;
 }
@@ -45,7 +45,7 @@ static const struct gm_key_public *key_after(const struct gm_broker *broker,
         next_key_update(&nearest, &broker->workers[i]->key, after);
     for (size_t i = 0; i < broker->peer_count; i++) {
         if (memcmp(broker->peers[i]->key.bytes, after, GM_KEY_BYTES) > 0 &&
-            gm_broker_worker_is_here(broker, broker->peers[i], broker->event->now.mono_ms)) {
+            gm_broker_worker_is_listed(broker, broker->peers[i], broker->event->now.mono_ms)) {
             next_key_update(&nearest, &broker->peers[i]->key, after);
             break; /* peers are sorted by key */
         }
@@ -53,8 +53,8 @@ static const struct gm_key_public *key_after(const struct gm_broker *broker,
     return nearest;
 }
 
-static void offer_add(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                      struct gm_msg_worker_info *info)
+static void device_totals_add(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                              struct gm_msg_worker_info *info)
 {
     struct gm_broker_description said;
     for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
@@ -66,8 +66,8 @@ static void offer_add(const struct gm_broker *broker, const struct gm_broker_pee
     }
 }
 
-static void record_add(const struct gm_broker *broker, const struct gm_broker_worker *worker,
-                       struct gm_msg_worker_info *info)
+static void track_record_add(const struct gm_broker *broker, const struct gm_broker_worker *worker,
+                             struct gm_msg_worker_info *info)
 {
     const struct gm_broker_proven proven = gm_broker_proven_total(broker, worker);
     info->proven_memory_bytes = proven.memory_bytes;
@@ -92,8 +92,8 @@ static enum gm_status machines_add(struct gm_broker *broker, const struct gm_bro
     return status;
 }
 
-static enum gm_status presence_add(struct gm_broker *broker, const struct gm_key_public *key,
-                                   struct gm_msg_worker_info *info)
+static enum gm_status connection_info_add(struct gm_broker *broker, const struct gm_key_public *key,
+                                          struct gm_msg_worker_info *info)
 {
     const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
     const struct gm_broker_machines all =
@@ -124,17 +124,17 @@ enum gm_status gm_broker_worker_ask(struct gm_broker *broker, const struct gm_ms
     info->house = gm_broker_is_house(broker, key);
     char versions[GM_BROKER_VERSIONS_SIZE];
     char trouble[GM_WIRE_TEXT_MAX];
-    gm_broker_worker_troubles(peer, broker->event->now.mono_ms, trouble);
+    gm_broker_worker_errors_text(peer, broker->event->now.mono_ms, trouble);
     gm_broker_worker_versions(broker, peer, broker->event->now.mono_ms, versions);
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(versions), &info->version));
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(trouble), &info->trouble));
     if (peer != NULL)
-        offer_add(broker, peer, info);
+        device_totals_add(broker, peer, info);
     if (worker != NULL) {
-        record_add(broker, worker, info);
+        track_record_add(broker, worker, info);
         GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(worker->why), &info->why));
     }
-    GM_TRY(presence_add(broker, key, info));
+    GM_TRY(connection_info_add(broker, key, info));
     (void)gm_broker_standing(broker, key, &standing);
     info->verified = standing.verified_flops;
     info->held = standing.held_flops;

@@ -41,7 +41,7 @@ static void job_put(const struct gm_broker *broker, const struct gm_broker_job *
     char assurance[GM_ASSURANCE_CHARS] = "";
     const struct gm_assurance known = gm_broker_assurance(broker, job);
     if (job->loaded && gm_profile_is_exact(job->recipe.profile))
-        gm_assurance_append(&known, assurance);
+        gm_assurance_text_append(&known, assurance);
     gm_json_write_text(out, "assurance", assurance);
     if (job->budget.priced) {
         credits_put(out, "budget", job->budget.given_nano);
@@ -179,7 +179,7 @@ static void market_put(const struct gm_broker *broker, struct gm_broker_time now
 void gm_broker_summary(const struct gm_broker *broker, struct gm_broker_time now,
                        struct gm_buf *out)
 {
-    const struct gm_broker_census census = gm_broker_census_take(broker, now.mono_ms);
+    const struct gm_broker_census census = gm_broker_census_compute(broker, now.mono_ms);
     market_put(broker, now, out);
     gm_json_write_u64(out, "jobs_running", census.jobs_running);
     gm_json_write_u64(out, "workers_online", census.workers + census.trusted_workers);

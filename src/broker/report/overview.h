@@ -32,7 +32,7 @@ struct gm_broker_census {
     uint64_t jobs_running, workers, trusted_workers, devices, memory_bytes;
     uint64_t members, worker_members, buyer_members, banned;
 };
-struct gm_broker_census gm_broker_census_take(const struct gm_broker *broker, uint64_t mono_ms);
+struct gm_broker_census gm_broker_census_compute(const struct gm_broker *broker, uint64_t mono_ms);
 /* Writes the Prometheus metrics, which docs/reference/monitoring.md lists. */
 void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now,
                        struct gm_buf *out);

@@ -71,7 +71,7 @@ static void round_task_add(const struct gm_broker_job *job, struct gm_task_id ta
     round->twice += runs > 1;
 }
 
-static struct round round_of(const struct gm_broker_job *job)
+static struct round round_progress_of(const struct gm_broker_job *job)
 {
     struct round round = {.open = 0};
     for (size_t i = 0; i < job->task_count; i++) {
@@ -126,8 +126,8 @@ struct devices {
     unsigned all, old, unwilling, resting;
 };
 
-static struct devices devices_of(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 uint64_t mono_ms)
+static struct devices device_counts_of(const struct gm_broker *broker,
+                                       const struct gm_broker_job *job, uint64_t mono_ms)
 {
     const uint64_t features =
         (gm_broker_is_diloco(job) ? GM_FEATURE_DILOCO : 0) | gm_fit_recipe_features(&job->recipe);
@@ -165,7 +165,7 @@ static unsigned long long mib(uint64_t bytes)
 void gm_broker_device_needs_append(const struct gm_broker *broker, const struct gm_broker_job *job,
                                    uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
-    const struct devices devices = devices_of(broker, job, mono_ms);
+    const struct devices devices = device_counts_of(broker, job, mono_ms);
     const unsigned others = devices.all - devices.old - devices.unwilling - devices.resting;
     const uint64_t device_bytes = gm_fit_device_bytes(&job->sizes),
                    held_bytes =
@@ -209,7 +209,7 @@ static void replay_counts_append(const struct gm_broker *broker, const struct gm
 bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                           uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
-    const struct round round = round_of(job);
+    const struct round round = round_progress_of(job);
     const struct gm_broker_task *trusted = trusted_task(job);
     const bool wants = round.at[WAITING] + round.evaluations_waiting > 0;
     const bool no_device = wants && job->segments.supply.capacity.segment_devices == 0;
@@ -234,7 +234,7 @@ bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
                        gm_text_s(round.evaluations));
     replay_counts_append(broker, job, out);
     if (wants && !no_device)
-        outdated_devices_append(devices_of(broker, job, mono_ms), out);
+        outdated_devices_append(device_counts_of(broker, job, mono_ms), out);
     if (wants && job->failure[0] != '\0')
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; last failure: %.200s", job->failure);
     return no_device;

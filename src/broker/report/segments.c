@@ -67,13 +67,14 @@ static const char *name_of(const struct gm_broker_job *job, const struct gm_brok
                        gm_broker_unit(job)->segment_name(segment->lease->task, task));
     else
         (void)snprintf(out, NAME_SIZE, "%s from step %u",
-                       gm_broker_is_twin(job, segment) ? "twin" : names[plan->purpose],
+                       gm_broker_is_parallel_replay(job, segment) ? "twin" : names[plan->purpose],
                        plan->first);
     return out;
 }
 
-static void group_append(const struct gm_broker *broker, const struct gm_broker_job *job,
-                         const struct gm_broker_segment *run, char out[static GM_WIRE_TEXT_MAX])
+static void device_group_use_append(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                    const struct gm_broker_segment *run,
+                                    char out[static GM_WIRE_TEXT_MAX])
 {
     const struct gm_broker_lease *lease = run->lease;
     const uint32_t offered =
@@ -98,7 +99,7 @@ void gm_broker_segment_text(const struct gm_broker *broker, const struct gm_brok
         name_of(job, segment, name), gm_broker_segment_done(segment), plan->count,
         gm_text_s(plan->count), (unsigned long long)segment->audits, gm_text_s(segment->audits),
         segment->query_count, stage_of(broker, job, segment, mono_ms));
-    group_append(broker, job, segment, out);
+    device_group_use_append(broker, job, segment, out);
 }
 
 bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_broker_job *job,

@@ -68,9 +68,9 @@ static void row_write(const struct gm_broker *broker, const struct gm_msg_supply
 
 /* Adds a row for each suitable device, up to the limit. Keys are random, so the first ones are a
    fair sample of a large market. */
-static void rows_add(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
-                     const struct gm_broker_job *job, bool trusted, uint8_t *rows,
-                     struct gm_msg_supply *out)
+static void device_rows_add(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
+                            const struct gm_broker_job *job, bool trusted, uint8_t *rows,
+                            struct gm_msg_supply *out)
 {
     for (size_t i = 0; i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
@@ -121,7 +121,7 @@ enum gm_status gm_broker_supply_ask(struct gm_broker *broker, const struct gm_ms
         .jobs_running = gm_broker_jobs_running(broker),
         .rows = {rows, 0},
         .group_devices = {rows + ROWS_BYTES, 0}};
-    rows_add(broker, ask, &job, true, rows, &reply.supply);
-    rows_add(broker, ask, &job, false, rows, &reply.supply);
+    device_rows_add(broker, ask, &job, true, rows, &reply.supply);
+    device_rows_add(broker, ask, &job, false, rows, &reply.supply);
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }

@@ -144,15 +144,15 @@ static uint32_t devices_online(const struct gm_broker *broker, const struct gm_b
     return count;
 }
 
-const char *gm_broker_worker_trouble(const struct gm_broker_peer *peer, uint64_t mono_ms)
+const char *gm_broker_worker_recent_error(const struct gm_broker_peer *peer, uint64_t mono_ms)
 {
     return peer != NULL && mono_ms < peer->trouble_mono_ms + TROUBLE_MS ? peer->trouble : "";
 }
 
-void gm_broker_worker_troubles(const struct gm_broker_peer *peer, uint64_t mono_ms,
-                               char out[static GM_WIRE_TEXT_MAX])
+void gm_broker_worker_errors_text(const struct gm_broker_peer *peer, uint64_t mono_ms,
+                                  char out[static GM_WIRE_TEXT_MAX])
 {
-    (void)snprintf(out, GM_WIRE_TEXT_MAX, "%s", gm_broker_worker_trouble(peer, mono_ms));
+    (void)snprintf(out, GM_WIRE_TEXT_MAX, "%s", gm_broker_worker_recent_error(peer, mono_ms));
     for (uint32_t i = 0; peer != NULL && i < GM_SLOTS_MAX; i++) {
         if (!gm_broker_slot_keeps_failing(&peer->slots[i]))
             continue;
@@ -177,11 +177,11 @@ void gm_broker_worker_versions(const struct gm_broker *broker, const struct gm_b
     }
 }
 
-bool gm_broker_worker_is_here(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                              uint64_t mono_ms)
+bool gm_broker_worker_is_listed(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                                uint64_t mono_ms)
 {
     return gm_broker_machines_of(broker, &peer->key, mono_ms).whole.activity != GM_ACTIVITY_GONE ||
-           gm_broker_worker_trouble(peer, mono_ms)[0] != '\0';
+           gm_broker_worker_recent_error(peer, mono_ms)[0] != '\0';
 }
 
 void gm_broker_activity_write(const struct gm_machine_state *state, struct gm_buf *out)
@@ -214,7 +214,7 @@ const struct gm_key_public *gm_broker_worker_at(const struct gm_broker *broker, 
         return &broker->workers[at]->key;
     const struct gm_broker_peer *peer = broker->peers[at - broker->worker_count];
     const bool listed = gm_broker_worker_find(broker, &peer->key) == NULL &&
-                        gm_broker_worker_is_here(broker, peer, mono_ms);
+                        gm_broker_worker_is_listed(broker, peer, mono_ms);
     return listed ? &peer->key : NULL;
 }
 
@@ -237,8 +237,8 @@ static void names_join(const struct gm_broker_description *devices, uint32_t cou
     }
 }
 
-static void devices_add(const struct gm_broker *broker, const struct gm_key_public *key,
-                        uint64_t mono_ms, struct gm_row *row)
+static void device_cells_add(const struct gm_broker *broker, const struct gm_key_public *key,
+                             uint64_t mono_ms, struct gm_row *row)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     struct gm_broker_description devices[GM_SLOTS_MAX];
@@ -271,12 +271,12 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
     gm_broker_worker_versions(broker, peer, mono_ms, versions);
     gm_row_text(row, "version", versions);
     char *troubles = gm_row_text_alloc(row, GM_WIRE_TEXT_MAX);
-    gm_broker_worker_troubles(peer, mono_ms, troubles);
+    gm_broker_worker_errors_text(peer, mono_ms, troubles);
     gm_row_text(row, "trouble", troubles);
 }
 
-static void presence_add(const struct gm_broker *broker, const struct gm_key_public *key,
-                         const struct gm_machine_state *state, struct gm_row *row)
+static void activity_cells_add(const struct gm_broker *broker, const struct gm_key_public *key,
+                               const struct gm_machine_state *state, struct gm_row *row)
 {
     const bool gone = state->activity == GM_ACTIVITY_GONE;
     const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
@@ -291,8 +291,8 @@ static void presence_add(const struct gm_broker *broker, const struct gm_key_pub
     gm_row_text(row, "activity_why", state->why);
 }
 
-static void record_add(const struct gm_broker *broker, const struct gm_broker_worker *worker,
-                       struct gm_row *row)
+static void track_record_cells_add(const struct gm_broker *broker,
+                                   const struct gm_broker_worker *worker, struct gm_row *row)
 {
     const struct gm_broker_escrow *pay = &worker->pay.escrow;
     gm_row_count(row, "proven_flops_per_s", gm_broker_proven_total(broker, worker).flops_per_s);
@@ -342,9 +342,9 @@ void gm_broker_worker_row(const struct gm_broker *broker, const struct gm_key_pu
     gm_row_text(row, "groups", member != NULL ? member->groups : "");
     gm_row_flag(row, "house", gm_broker_is_house(broker, key));
     gm_row_text(row, "banned", banned != NULL ? banned : "");
-    devices_add(broker, key, mono_ms, row);
-    presence_add(broker, key, &state, row);
-    record_add(broker, worker != NULL ? worker : &unknown, row);
+    device_cells_add(broker, key, mono_ms, row);
+    activity_cells_add(broker, key, &state, row);
+    track_record_cells_add(broker, worker != NULL ? worker : &unknown, row);
 }
 
 static bool worker_get(const void *ctx, size_t at, struct gm_row *row)

@@ -27,8 +27,8 @@ size_t gm_broker_worker_index_end(const struct gm_broker *broker);
 const struct gm_key_public *gm_broker_worker_at(const struct gm_broker *broker, size_t at,
                                                 uint64_t mono_ms);
 /* Whether the key has a connected machine, or has recently reported a problem. */
-bool gm_broker_worker_is_here(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                              uint64_t mono_ms);
+bool gm_broker_worker_is_listed(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                                uint64_t mono_ms);
 /* These two write "activity" and "activity_why", and "machines", into an open object. */
 void gm_broker_activity_write(const struct gm_machine_state *state, struct gm_buf *out);
 void gm_broker_machines_write(const struct gm_broker_machines *all, struct gm_buf *out);
@@ -37,7 +37,7 @@ bool gm_broker_device_online(const struct gm_broker *broker, const struct gm_bro
                              uint32_t slot, uint64_t mono_ms, struct gm_broker_description *out);
 /* Returns the problem that a worker has recently reported, or "". `peer` may be NULL, here and
    below. */
-const char *gm_broker_worker_trouble(const struct gm_broker_peer *peer, uint64_t mono_ms);
+const char *gm_broker_worker_recent_error(const struct gm_broker_peer *peer, uint64_t mono_ms);
 /* The function below lists the distinct Gradmill versions of a worker's connected devices. */
 enum { GM_BROKER_VERSIONS_SIZE = 3 * GM_BROKER_VERSION_SIZE };
 void gm_broker_worker_versions(const struct gm_broker *broker, const struct gm_broker_peer *peer,
@@ -47,8 +47,8 @@ void gm_broker_worker_versions(const struct gm_broker *broker, const struct gm_b
 bool gm_broker_key_has_lease(const struct gm_broker *broker, const struct gm_key_public *key,
                              const struct gm_broker_id *job);
 /* Writes the trouble that the worker reports, and names its slots that keep failing. */
-void gm_broker_worker_troubles(const struct gm_broker_peer *peer, uint64_t mono_ms,
-                               char out[static GM_WIRE_TEXT_MAX]);
+void gm_broker_worker_errors_text(const struct gm_broker_peer *peer, uint64_t mono_ms,
+                                  char out[static GM_WIRE_TEXT_MAX]);
 /* Writes when the job was submitted, its duration and its mean speed, if the broker knows them. */
 void gm_broker_job_times_write(const struct gm_broker_job *job, uint64_t unix_ms,
                                struct gm_buf *out);

@@ -39,8 +39,8 @@ static size_t row_find(struct timeline *timeline, const struct gm_key_public *ke
 }
 
 /* Bit i of `steps` stands for step `first + i`. */
-static void steps_add(const struct timeline *timeline, struct row *row, enum deed deed,
-                      uint64_t first, uint64_t steps)
+static void row_steps_mark(const struct timeline *timeline, struct row *row, enum deed deed,
+                           uint64_t first, uint64_t steps)
 {
     for (; steps != 0; steps &= steps - 1) {
         const uint64_t step = first + (uint64_t)__builtin_ctzll(steps);
@@ -88,7 +88,7 @@ static void block_add(const struct gm_broker *broker, const struct gm_broker_job
     }
     for (size_t i = 0; i < timeline->row_count; i++) {
         for (enum deed deed = 0; deed < DEEDS; deed++)
-            steps_add(timeline, &timeline->rows[i], deed, first, sets[i][deed]);
+            row_steps_mark(timeline, &timeline->rows[i], deed, first, sets[i][deed]);
     }
 }
 

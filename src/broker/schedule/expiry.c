@@ -34,7 +34,7 @@ enum gm_status gm_broker_lease_expire(struct gm_broker *broker, struct gm_broker
 }
 
 /* Whether the lease has ended for good, so that no important request will refer to it any more. */
-static bool forgettable(const struct gm_broker_lease *lease)
+static bool lease_is_finished(const struct gm_broker_lease *lease)
 {
     return lease->state == GM_BROKER_LEASE_OVER ||
            (lease->state == GM_BROKER_LEASE_DONE && lease->verdict != GM_VERDICT_PENDING &&
@@ -43,7 +43,8 @@ static bool forgettable(const struct gm_broker_lease *lease)
 
 /* Whether the lease's result is still in use. Such a lease is kept, because a ban must be able to
    find it. */
-static bool lease_used(const struct gm_broker *broker, const struct gm_broker_lease *lease)
+static bool lease_is_still_needed(const struct gm_broker *broker,
+                                  const struct gm_broker_lease *lease)
 {
     const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     const struct gm_broker_task *task = job == NULL ? NULL : gm_broker_task_find(job, lease->task);
@@ -85,7 +86,7 @@ static size_t backup_lease_keep(const struct gm_broker_lease *lease, struct gm_b
     return count;
 }
 
-static enum gm_status oldest_forget(struct gm_broker *broker)
+static enum gm_status oldest_ended_leases_remove(struct gm_broker *broker)
 {
     size_t count = 0;
     struct gm_broker_lease **ended =
@@ -93,7 +94,8 @@ static enum gm_status oldest_forget(struct gm_broker *broker)
     if (ended == NULL)
         return GM_NO_MEMORY;
     for (size_t i = 0; i < broker->lease_count; i++) {
-        if (forgettable(broker->leases[i]) && !lease_used(broker, broker->leases[i]))
+        if (lease_is_finished(broker->leases[i]) &&
+            !lease_is_still_needed(broker, broker->leases[i]))
             ended[count++] = broker->leases[i];
     }
     for (size_t i = 0; i < broker->lease_count; i++)
@@ -113,5 +115,6 @@ enum gm_status gm_broker_leases_tick(struct gm_broker *broker)
             GM_TRY(gm_broker_lease_expire(broker, lease));
     }
     GM_TRY(gm_broker_stragglers_tick(broker));
-    return broker->lease_count > broker->config.leases_kept ? oldest_forget(broker) : GM_OK;
+    return broker->lease_count > broker->config.leases_kept ? oldest_ended_leases_remove(broker)
+                                                            : GM_OK;
 }

@@ -44,8 +44,8 @@ static uint64_t lease_duration_ms(const struct gm_broker *broker, uint64_t rate,
 }
 
 /* Fills in the lease's task hash, input root and duration, and signs it. */
-static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broker_job *job,
-                                 struct gm_broker_lease *lease)
+static enum gm_status lease_fill_and_sign(struct gm_broker *broker, const struct gm_broker_job *job,
+                                          struct gm_broker_lease *lease)
 {
     const struct gm_broker_work work = gm_broker_work_of(job, lease->task);
     const struct gm_program *program = work.program;
@@ -114,7 +114,7 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
         broker, job, offer->task, backup ? GM_BROKER_RESULT : offer->role, &request->key);
     /* A slow trusted worker, or a worker whose answer to an audit is late, now loses the task. */
     if (offer->role == GM_BROKER_RESULT && offer->task->state == GM_BROKER_LEASED)
-        GM_TRY(gm_broker_take_over(broker, job, offer->task));
+        GM_TRY(gm_broker_trusted_task_requeue(broker, job, offer->task));
     else if (offer->role == GM_BROKER_RESULT && offer->task->state != GM_BROKER_READY)
         GM_TRY(gm_broker_lease_expire(broker, gm_broker_lease_find(broker, &offer->task->lease)));
     GM_TRY(gm_broker_lease_begin(broker, job, request, &lease));
@@ -126,11 +126,11 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
         GM_TRY(gm_broker_backup_begin(broker, job, offer->task, lease));
     else if (redo)
         GM_TRY(gm_broker_text_set(&lease->inputs, gm_broker_text_view(&offer->owed->inputs)));
-    GM_TRY(lease_fill(broker, job, lease));
+    GM_TRY(lease_fill_and_sign(broker, job, lease));
     if (!redo)
         task_mark_leased(gm_broker_task_find(job, id), lease);
     if (peer != NULL)
-        gm_broker_model_note(peer, job, id.kind);
+        gm_broker_cached_model_record(peer, job, id.kind);
     gm_broker_share_charge(broker, job, lease,
                            gm_graph_flops(&job->recipe, &job->programs, lease->task));
     return gm_broker_lease_reply(broker, lease, request->handle);

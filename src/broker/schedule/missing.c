@@ -40,7 +40,7 @@ struct count {
     struct gm_hash first;
 };
 
-static void count_visit(void *ctx, const struct gm_hash *root)
+static void missing_blob_tally(void *ctx, const struct gm_hash *root)
 {
     static const struct gm_hash none;
     struct count *count = ctx;
@@ -50,11 +50,12 @@ static void count_visit(void *ctx, const struct gm_hash *root)
         count->first = *root;
 }
 
-static bool is_complete(const struct gm_broker *broker, const struct gm_broker_kept *kept)
+static bool checkpoint_is_complete(const struct gm_broker *broker,
+                                   const struct gm_broker_kept *kept)
 {
     struct count count = {.blobs = &broker->config.blobs};
     for (uint32_t i = 0; i < kept->root_count; i++)
-        count_visit(&count, &kept->roots[i]);
+        missing_blob_tally(&count, &kept->roots[i]);
     return count.missing == 0;
 }
 
@@ -69,11 +70,11 @@ static bool has_tasks(const struct gm_broker_job *job, uint32_t step)
 
 /* Returns how many of the job's feeds (the data for each step) come before the first that lacks a
    blob, or UINT32_MAX if none does. */
-static uint32_t feeds_complete(const struct gm_broker *broker, const struct gm_broker_job *job)
+static uint32_t complete_feed_count(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     struct count count = {.blobs = &broker->config.blobs};
     for (uint32_t step = 0; step < job->feed_count; step++) {
-        gm_broker_fed_blobs(&job->feeds[step]->at, count_visit, &count);
+        gm_broker_fed_blobs(&job->feeds[step]->at, missing_blob_tally, &count);
         if (count.missing > 0)
             return step;
     }
@@ -83,13 +84,13 @@ static uint32_t feeds_complete(const struct gm_broker *broker, const struct gm_b
 /* Returns the newest complete checkpoint to resume from, or NULL to start over. Earlier checkpoints
    that a task still needs must be complete too. The others may be missing, though a ban can then
    only mark the job as doubtful. */
-static const struct gm_broker_kept *fallback_find(const struct gm_broker *broker,
-                                                  const struct gm_broker_job *job)
+static const struct gm_broker_kept *fallback_checkpoint_find(const struct gm_broker *broker,
+                                                             const struct gm_broker_job *job)
 {
     const struct gm_broker_kept *found = NULL;
-    const uint32_t fed = feeds_complete(broker, job);
+    const uint32_t fed = complete_feed_count(broker, job);
     for (size_t i = 0; i < job->kept_count && job->kept[i]->step <= fed; i++) {
-        if (is_complete(broker, job->kept[i]))
+        if (checkpoint_is_complete(broker, job->kept[i]))
             found = job->kept[i];
         else if (has_tasks(job, job->kept[i]->step))
             break;
@@ -107,7 +108,7 @@ void gm_broker_missing_text(const struct gm_broker *broker, const struct gm_brok
                        job->text, job->failure);
         return;
     }
-    const struct gm_broker_kept *kept = fallback_find(broker, job);
+    const struct gm_broker_kept *kept = fallback_checkpoint_find(broker, job);
     (void)snprintf(
         out, GM_WIRE_TEXT_MAX,
         GM_JOB_PAUSED_TEXT GM_JOB_MISSING_TEXT
@@ -119,15 +120,16 @@ void gm_broker_missing_text(const struct gm_broker *broker, const struct gm_brok
 }
 
 /* Counts what a loaded job lacks, and describes it. */
-static void missing_count(const struct gm_broker *broker, struct gm_broker_job *job, uint64_t now)
+static void job_missing_blobs_update(const struct gm_broker *broker, struct gm_broker_job *job,
+                                     uint64_t now)
 {
     struct count count = {.blobs = &broker->config.blobs};
     char hex[GM_HASH_HEX_SIZE];
-    gm_broker_job_inputs(job, count_visit, &count);
+    gm_broker_job_inputs(job, missing_blob_tally, &count);
     const size_t inputs = count.missing;
-    gm_broker_job_checkpoints(job, count_visit, &count);
+    gm_broker_job_checkpoints(job, missing_blob_tally, &count);
     const size_t tensors = count.missing - inputs;
-    gm_broker_job_results(broker, job, count_visit, &count);
+    gm_broker_job_results(broker, job, missing_blob_tally, &count);
     if (count.missing != job->missing.count)
         job->missing.changed_mono_ms = now;
     job->missing.count = count.missing;
@@ -163,7 +165,8 @@ static enum gm_status job_read(const struct gm_broker *broker, struct gm_broker_
     return status;
 }
 
-static void summary_add(struct gm_broker_missing *summary, const struct gm_broker_job *job)
+static void missing_summary_update(struct gm_broker_missing *summary,
+                                   const struct gm_broker_job *job)
 {
     summary->any = summary->any || job->broken;
     summary->unread = summary->unread || !job->loaded;
@@ -195,10 +198,10 @@ enum gm_status gm_broker_missing_load(struct gm_broker *broker, struct gm_broker
     if (gm_broker_passes(status))
         return gm_error_set(err, status, "a job: %.400s", why.text);
     if (job->loaded)
-        missing_count(broker, job, mono_ms);
+        job_missing_blobs_update(broker, job, mono_ms);
     job->broken = !job->loaded || job->missing.count > 0;
     job->missing.since_mono_ms = mono_ms;
-    summary_add(&broker->missing, job);
+    missing_summary_update(&broker->missing, job);
     return job->loaded && job->state == GM_JOB_RUNNING ? gm_broker_job_fill(job) : GM_OK;
 }
 
@@ -261,7 +264,7 @@ enum gm_status gm_broker_missing_begin(struct gm_broker *broker)
 
 /* Brings a job up to date once its recipe is readable. Bans and a restore have skipped it while its
    tasks and their costs were unknown. */
-static enum gm_status job_catch_up(struct gm_broker *broker, struct gm_broker_job *job)
+static enum gm_status job_update_after_load(struct gm_broker *broker, struct gm_broker_job *job)
 {
     gm_broker_job_visit(job);
     job->listing.archive_stale = true;
@@ -269,7 +272,7 @@ static enum gm_status job_catch_up(struct gm_broker *broker, struct gm_broker_jo
     if (job->state == GM_JOB_RUNNING)
         GM_TRY(gm_broker_job_fill(job));
     for (size_t i = 0; job->state == GM_JOB_RUNNING && job->restore.lost_nano != 0 &&
-                       i < broker->lease_count && gm_broker_budget_lack_nano(broker, job) > 0;
+                       i < broker->lease_count && gm_broker_budget_shortfall_nano(broker, job) > 0;
          i++) {
         struct gm_broker_lease *lease = broker->leases[i];
         if (!gm_broker_id_equal(&lease->job, &job->id))
@@ -310,9 +313,9 @@ static enum gm_status job_blobs_recheck(struct gm_broker *broker, struct gm_brok
             job_read(broker, job, now, &why) != GM_OK)
             return GM_OK;
         *read = true;
-        GM_TRY(job_catch_up(broker, job));
+        GM_TRY(job_update_after_load(broker, job));
     }
-    missing_count(broker, job, now);
+    job_missing_blobs_update(broker, job, now);
     return job->missing.count == 0 ? job_resume(broker, job) : GM_OK;
 }
 
@@ -343,7 +346,7 @@ static enum gm_status steps_drop(struct gm_broker *broker, struct gm_broker_job 
         GM_TRY(gm_broker_provenance_record(job, later, &unknown));
     for (size_t i = job->kept_count; i-- > 0;) {
         const uint32_t at = job->kept[i]->step;
-        if (at < step && is_complete(broker, job->kept[i]))
+        if (at < step && checkpoint_is_complete(broker, job->kept[i]))
             continue;
         GM_TRY(gm_broker_past_forget(broker, job, at, at));
         GM_TRY(gm_broker_kept_remove(broker, job, i));
@@ -353,14 +356,15 @@ static enum gm_status steps_drop(struct gm_broker *broker, struct gm_broker_job 
 
 /* Rolls a job whose inputs are present back to a complete checkpoint, so that the other missing
    blobs are computed again. */
-static enum gm_status job_fall_back(struct gm_broker *broker, struct gm_broker_job *job)
+static enum gm_status job_roll_back_to_checkpoint(struct gm_broker *broker,
+                                                  struct gm_broker_job *job)
 {
     /* A running recheck starts over from the checkpoints that are left. */
     if (gm_broker_job_repeats(job)) {
         GM_TRY(gm_broker_tasks_close(broker, job, 0));
         gm_broker_job_step_set(job, gm_broker_job_head(job));
     }
-    const struct gm_broker_kept *found = fallback_find(broker, job);
+    const struct gm_broker_kept *found = fallback_checkpoint_find(broker, job);
     struct gm_broker_kept kept = found != NULL ? *found : (struct gm_broker_kept){.step = 0};
     struct gm_bytes roots = {(const uint8_t *)kept.roots, kept.root_count * sizeof *kept.roots};
     GM_TRY(gm_broker_out_copy(broker->out, roots, &roots));
@@ -375,7 +379,7 @@ static enum gm_status job_fall_back(struct gm_broker *broker, struct gm_broker_j
     GM_TRY(gm_broker_unanswered_drop(broker, &job->id, NULL));
     GM_TRY(loss_refund(broker, job, kept.spent_nano));
     GM_TRY(steps_drop(broker, job, kept.step));
-    GM_TRY(gm_broker_feeds_drop(broker, job, feeds_complete(broker, job)));
+    GM_TRY(gm_broker_feeds_drop(broker, job, complete_feed_count(broker, job)));
     if (kept.step < job->step && job->recheck.outcome == GM_JOB_DONE)
         job->recheck.outcome = 0;
     job->step = kept.step;
@@ -403,9 +407,10 @@ static enum gm_status job_timeouts_apply(struct gm_broker *broker, struct gm_bro
                                  "failed: its blobs were missing for 30 days");
     if (job->missing.inputs || now - job->missing.changed_mono_ms < STEP_REDO_MS)
         return GM_OK;
-    const struct gm_broker_kept *kept = fallback_find(broker, job);
-    return (kept != NULL ? kept->step : 0) == gm_broker_job_head(job) ? job_fall_back(broker, job)
-                                                                      : GM_OK;
+    const struct gm_broker_kept *kept = fallback_checkpoint_find(broker, job);
+    return (kept != NULL ? kept->step : 0) == gm_broker_job_head(job)
+               ? job_roll_back_to_checkpoint(broker, job)
+               : GM_OK;
 }
 
 enum gm_status gm_broker_missing_tick(struct gm_broker *broker)
@@ -420,7 +425,7 @@ enum gm_status gm_broker_missing_tick(struct gm_broker *broker)
             GM_TRY(job_blobs_recheck(broker, job, &read));
         if (job->broken)
             GM_TRY(job_timeouts_apply(broker, job));
-        summary_add(&summary, job);
+        missing_summary_update(&summary, job);
     }
     broker->missing = summary;
     if (read)
@@ -458,5 +463,5 @@ enum gm_status gm_broker_missing_resubmit(struct gm_broker *broker, struct gm_br
     GM_TRY(job_blobs_recheck(broker, job, &read));
     if (read)
         GM_TRY(gm_broker_bans_enforce(broker));
-    return job->broken && !job->missing.inputs ? job_fall_back(broker, job) : GM_OK;
+    return job->broken && !job->missing.inputs ? job_roll_back_to_checkpoint(broker, job) : GM_OK;
 }

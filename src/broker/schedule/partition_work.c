@@ -15,7 +15,7 @@ enum {
     IDLE_MS = 1000, /* A worker is idle this long before it is sent to another partition. */
 };
 
-static bool replay_waits(const struct gm_broker_task *task)
+static bool task_awaits_replay(const struct gm_broker_task *task)
 {
     return task->replay == GM_BROKER_FORCED && task->state >= GM_BROKER_UPLOADED &&
            !task->replaying;
@@ -33,7 +33,7 @@ static uint64_t trusted_count(const struct gm_broker *broker, uint64_t now_ms)
 
 /* Whether the job needs a second key to repeat its steps, and none that is connected here
    qualifies. */
-static bool lacks_other_key(const struct gm_broker_job *job)
+static bool lacks_second_worker(const struct gm_broker_job *job)
 {
     return job->state == GM_JOB_RUNNING && job->segments.supply.lacks_second &&
            gm_broker_is_nobody(&job->segments.supply.awaited);
@@ -55,7 +55,8 @@ void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm
             const bool ready = task->state == GM_BROKER_READY;
             out->sites += ready && gm_broker_is_sites(job, task->id.kind);
             wants.workers += ready && task->id.kind == GM_TASK_GRADIENT;
-            wants.trusted += (ready && task->id.kind != GM_TASK_GRADIENT) || replay_waits(task);
+            wants.trusted +=
+                (ready && task->id.kind != GM_TASK_GRADIENT) || task_awaits_replay(task);
         }
     }
     /* Each unanswered challenge needs a trusted worker's rerun, for which the key's escrow
@@ -69,7 +70,7 @@ void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm
         *want -= *want > 0;
     }
     for (size_t i = 0; i < broker->index.active_count; i++)
-        wants.workers += lacks_other_key(broker->index.active[i]);
+        wants.workers += lacks_second_worker(broker->index.active[i]);
     /* Only demand that shows in two notices in a row is reported, since the rest is about to be
        served. */
     out->waiting = gm_u64_min(wants.workers, broker->partitions.wants.workers);
@@ -79,7 +80,8 @@ void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm
         out->seen[i] = broker->partitions.at[i].seen;
 }
 
-static bool is_needed_site(const struct gm_broker *broker, const struct gm_broker_parked *request)
+static bool has_dataset_of_running_job(const struct gm_broker *broker,
+                                       const struct gm_broker_parked *request)
 {
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
@@ -99,7 +101,7 @@ static bool has_work(const struct gm_broker *broker, const struct gm_broker_part
     if (request->site_count > 0 && partition->notice.sites > 0)
         return true;
     if (!request->house)
-        return partition->notice.waiting > guests && !is_needed_site(broker, request);
+        return partition->notice.waiting > guests && !has_dataset_of_running_job(broker, request);
     return partition->notice.waiting_trusted > 0 && guests == 0 &&
            (gm_broker_jobs_running(broker) == 0 ||
             trusted_count(broker, now_ms) > partition->notice.trusted_workers);
@@ -115,7 +117,7 @@ uint32_t gm_broker_partition_with_work(struct gm_broker *broker,
         return 0;
     for (uint32_t number = 1; number <= broker->config.partition_count; number++) {
         struct gm_broker_partition *partition = &broker->partitions.at[number - 1];
-        if (!gm_broker_partition_served(broker, number) ||
+        if (!gm_broker_other_partition_is_up(broker, number) ||
             !has_work(broker, partition, request, now_ms))
             continue;
         partition->guests =

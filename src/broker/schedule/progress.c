@@ -39,7 +39,7 @@ static bool tasks_left(const struct gm_broker_job *job)
         if (!may_be_dropped(job->tasks[i]))
             return true;
     }
-    return gm_broker_runs_awaited(job);
+    return gm_broker_job_awaits_runs(job);
 }
 
 static enum gm_status job_finish(struct gm_broker *broker, struct gm_broker_job *job)
@@ -60,7 +60,8 @@ static enum gm_status job_finish(struct gm_broker *broker, struct gm_broker_job 
 
 /* Whether a finished job's recheck ends for lack of budget. It does not wait for credits, since the
    buyer can ask for it again. */
-static bool recheck_gives_up(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool recheck_is_out_of_budget(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job)
 {
     return job->recheck.outcome != 0 && gm_broker_job_idle(job) &&
            gm_broker_budget_stops(broker, job, (char[GM_WIRE_TEXT_MAX]){0});
@@ -68,7 +69,7 @@ static bool recheck_gives_up(const struct gm_broker *broker, const struct gm_bro
 
 /* Whether a rechecked job had stopped early, and only the pending evaluation of its new weights can
    say whether it still does. */
-static bool end_is_undecided(const struct gm_broker_job *job)
+static bool early_stop_is_undecided(const struct gm_broker_job *job)
 {
     return job->recheck.outcome == GM_JOB_DONE && !gm_broker_job_repeats(job) &&
            job->step < gm_broker_feeds_end(job) && !gm_broker_loss_curve_evaluated(job, job->step);
@@ -89,8 +90,8 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
     if (job->broken)
         return GM_OK;
     GM_TRY(gm_broker_recheck_settle(broker, job));
-    if (recheck_gives_up(broker, job)) {
-        if (!end_is_undecided(job))
+    if (recheck_is_out_of_budget(broker, job)) {
+        if (!early_stop_is_undecided(job))
             return job_finish(broker, job);
         /* The job becomes an ordinary running job again, and waits for credits. */
         job->recheck.outcome = 0;
@@ -101,7 +102,7 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
     /* Results that are unconfirmed or still uploading may yet send the job back, so it ends as
        diverged or done only after them. */
     const struct gm_broker_task *diverged = gm_broker_job_diverged(job);
-    if (diverged != NULL && !replays_pending(job) && !gm_broker_runs_awaited(job) &&
+    if (diverged != NULL && !replays_pending(job) && !gm_broker_job_awaits_runs(job) &&
         gm_broker_job_behind(job) == NULL) {
         char text[GM_WIRE_TEXT_MAX];
         snprintf(text, sizeof text, "diverged at step %u: %s %u gives NaN or infinity", job->step,

@@ -31,12 +31,12 @@ enum {
 
 /* ---- the limits ---- */
 
-static uint64_t pool_jobs(const struct gm_broker_config *config)
+static uint64_t pool_jobs_max(const struct gm_broker_config *config)
 {
     return (config->jobs_max + (uint64_t)POOL_JOBS_PART - 1) / POOL_JOBS_PART;
 }
 
-static uint64_t pool_bytes(const struct gm_broker_config *config)
+static uint64_t pool_bytes_max(const struct gm_broker_config *config)
 {
     const uint64_t disk_bytes = config->quotas.disk_bytes;
     return gm_u64_min(config->stage_bytes_total_max, disk_bytes == 0 ? UINT64_MAX : disk_bytes) /
@@ -74,7 +74,7 @@ struct gm_broker_quota gm_broker_quota(const struct gm_broker *broker,
     const uint64_t times = deposit_multiple(broker, buyer);
     struct gm_broker_quota quota = {
         .jobs = quota_scaled(rules->unfunded_jobs, times, rules->jobs),
-        .bytes = quota_scaled(gm_u64_min(rules->unfunded_bytes, pool_bytes(config)), times,
+        .bytes = quota_scaled(gm_u64_min(rules->unfunded_bytes, pool_bytes_max(config)), times,
                               config->stage_bytes_max),
         .requests_per_s =
             times > 0 ? rules->requests_per_s
@@ -221,7 +221,7 @@ bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broke
         pooled += job->buyer->unfunded;
         anonymous += halved && uses_anonymous_share(broker, job->buyer);
     }
-    const uint64_t most = own >= quota.jobs ? quota.jobs : pool_jobs(config);
+    const uint64_t most = own >= quota.jobs ? quota.jobs : pool_jobs_max(config);
     (void)snprintf(limit, sizeof limit, "%llu" GM_WIRE_JOB_QUOTA "%s", (unsigned long long)most,
                    gm_text_s(most));
     if (own >= quota.jobs)
@@ -260,12 +260,12 @@ bool gm_broker_bytes_exceed(const struct gm_broker *broker, const struct gm_brok
     }
     const bool own = overflows(buyer->staged_bytes, size_bytes, quota.bytes);
     (void)snprintf(limit, sizeof limit, "%s for the last hour's uploads and for jobs that wait",
-                   gm_text_from_size(size, own ? quota.bytes : pool_bytes(config)));
+                   gm_text_from_size(size, own ? quota.bytes : pool_bytes_max(config)));
     if (own)
         return key_excess_set(broker, GM_NO_SPACE, limit, quota.bytes < config->stage_bytes_max,
                               out);
     if (quota.unfunded &&
-        (overflows(pooled_bytes, size_bytes, pool_bytes(config)) || pooled_count >= POOL_BLOBS))
+        (overflows(pooled_bytes, size_bytes, pool_bytes_max(config)) || pooled_count >= POOL_BLOBS))
         return pool_excess_set(broker, GM_NO_SPACE, limit, out);
     if (halved && overflows(anonymous_bytes, size_bytes,
                             gm_broker_anonymous_share(config->stage_bytes_total_max)))

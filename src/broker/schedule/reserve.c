@@ -27,16 +27,16 @@ static const double BEHIND = 0.9;
 
 /* Whether the job is efficient enough to wait for. One whose tasks are mostly overhead would turn
    the slot's time into little work. */
-static bool is_worthwhile(struct gm_reserve_side job, struct gm_reserve_side rival)
+static bool is_worth_reserving_for(struct gm_reserve_side job, struct gm_reserve_side rival)
 {
     return job.task_ms != 0 &&
            YIELD_TIMES * job.flops * (double)rival.task_ms >= rival.flops * (double)job.task_ms;
 }
 
-uint64_t gm_reserve_ms(const struct gm_reserve_case *c)
+uint64_t gm_reserve_duration_ms(const struct gm_reserve_case *c)
 {
     if (c->step_ms == 0 || c->job.served >= BEHIND * c->rival.served ||
-        !is_worthwhile(c->job, c->rival))
+        !is_worth_reserving_for(c->job, c->rival))
         return 0;
     if (c->slowness > SLOW_TIMES) /* The job's whole step would wait for a slow slot's shard. */
         return 0;
@@ -65,8 +65,8 @@ static struct gm_reserve_side reserve_side_of(const struct gm_broker_job *job)
                                     .task_ms = job->timing.usual_ms};
 }
 
-static void slots_count(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        struct gm_reserve_case *c)
+static void job_slots_tally(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            struct gm_reserve_case *c)
 {
     for (size_t i = 0; i < job->task_count; i++)
         c->slots +=
@@ -88,8 +88,9 @@ static bool is_under_way(const struct gm_broker_job *job)
            job->step + 1 < job->recipe.step_count && !gm_broker_in_segments(job);
 }
 
-static uint64_t hold_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        const struct gm_broker_parked *request, struct gm_reserve_case c)
+static uint64_t slot_reservation_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                    const struct gm_broker_parked *request,
+                                    struct gm_reserve_case c)
 {
     c.job = reserve_side_of(job);
     c.step_ms = job->timing.step_ms;
@@ -97,14 +98,14 @@ static uint64_t hold_ms(const struct gm_broker *broker, const struct gm_broker_j
     c.shards = job->recipe.shard_count;
     c.pool = job->segments.supply.capacity.shard_devices;
     /* The first call cheaply rules out most jobs, before any slots are counted. */
-    if (gm_reserve_ms(&c) == 0 || !gm_broker_could_serve(broker, job, request))
+    if (gm_reserve_duration_ms(&c) == 0 || !gm_broker_could_serve(broker, job, request))
         return 0;
-    const double pace = gm_broker_pace(broker, job, &request->key, request->slot);
+    const double pace = gm_broker_slot_rate(broker, job, &request->key, request->slot);
     const double best_ms = job->segments.supply.alone_ms;
     if (pace > 0 && best_ms > 0)
         c.slowness = (double)job->sizes.cost.step_flops * 1000 / pace / best_ms;
-    slots_count(broker, job, &c);
-    return gm_reserve_ms(&c);
+    job_slots_tally(broker, job, &c);
+    return gm_reserve_duration_ms(&c);
 }
 
 bool gm_broker_hold_begin(const struct gm_broker *broker, struct gm_broker_parked *request,
@@ -130,7 +131,7 @@ bool gm_broker_hold_begin(const struct gm_broker *broker, struct gm_broker_parke
         const struct gm_broker_job *job = broker->index.active[i];
         if (job->buyer == rival->buyer || !is_under_way(job) || !gm_broker_job_precedes(job, rival))
             continue;
-        const uint64_t ms = hold_ms(broker, job, request, c);
+        const uint64_t ms = slot_reservation_ms(broker, job, request, c);
         if (ms != 0) {
             request->hold = (struct gm_broker_hold){job->owner, now, now + ms};
             return true;

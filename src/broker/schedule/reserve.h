@@ -29,7 +29,7 @@ struct gm_reserve_case {
     uint64_t debt_ms;
 };
 /* Returns how long at most the slot is kept idle for `job`, or 0 if it takes the rival's task. */
-uint64_t gm_reserve_ms(const struct gm_reserve_case *c);
+uint64_t gm_reserve_duration_ms(const struct gm_reserve_case *c);
 
 /* Whether the slot should stay idle for another job instead of getting this offer. If so, that is
    recorded in the request, whose earlier hold must have been ended. */

@@ -27,12 +27,14 @@ enum gm_status gm_broker_priority_ask(struct gm_broker *broker, const struct gm_
 
 /* Returns the buyer's share of the weights of all buyers with a runnable job, counting itself in
    any case. */
-static double weight_part(const struct gm_broker_buyers *all, const struct gm_broker_buyer *buyer)
+static double buyer_weight_share(const struct gm_broker_buyers *all,
+                                 const struct gm_broker_buyer *buyer)
 {
     return (double)buyer->weight / (all->weight + (buyer->competes ? 0 : (double)buyer->weight));
 }
 
-static double usage_part(const struct gm_broker_buyers *all, const struct gm_broker_buyer *buyer)
+static double buyer_usage_share(const struct gm_broker_buyers *all,
+                                const struct gm_broker_buyer *buyer)
 {
     const double flops = all->flops + (buyer->competes ? 0 : buyer->usage.flops);
     return flops <= buyer->usage.flops ? flops > 0 : buyer->usage.flops / flops;
@@ -61,9 +63,9 @@ static enum gm_status share_reply(struct gm_broker *broker, const struct gm_brok
     struct gm_message reply = {.type = GM_MESSAGE_SHARE};
     reply.share = (struct gm_msg_share){
         .weight = buyer->weight,
-        .weight_ppm = ppm(weight_part(&broker->buyers, buyer)),
+        .weight_ppm = ppm(buyer_weight_share(&broker->buyers, buyer)),
         .usage_mflops = (uint64_t)(buyer->usage.flops / 1e6 + 0.5),
-        .usage_ppm = ppm(usage_part(&broker->buyers, buyer)),
+        .usage_ppm = ppm(buyer_usage_share(&broker->buyers, buyer)),
         .factor_ppm = ppm(buyer->factor),
         .half_life_ms = broker->config.quotas.half_life_ms,
         .jobs = buyer->job_count,
@@ -134,11 +136,12 @@ void gm_broker_share_explain(const struct gm_broker *broker, const struct gm_bro
         rivals += other->buyer != buyer;
         ahead += other->buyer != buyer && gm_broker_job_precedes(other, job);
     }
-    (void)snprintf(
-        text, sizeof text, "its owner is entitled to %.0f %% of the work and has had %.0f %%; %s",
-        100 * weight_part(&broker->buyers, buyer), 100 * usage_part(&broker->buyers, buyer),
-        ahead > 0 ? "it waits while other buyers have their turn"
-                  : "no other buyer is ahead of it");
+    (void)snprintf(text, sizeof text,
+                   "its owner is entitled to %.0f %% of the work and has had %.0f %%; %s",
+                   100 * buyer_weight_share(&broker->buyers, buyer),
+                   100 * buyer_usage_share(&broker->buyers, buyer),
+                   ahead > 0 ? "it waits while other buyers have their turn"
+                             : "no other buyer is ahead of it");
     const bool able = job->budget.stopped_unix_ms == 0;
     if (able && rivals > 0)
         line_append(out, "fair share: ", text);

@@ -13,7 +13,8 @@ enum { UNPAID_KEPT = 256 }; /* This many cancelled jobs that have cost nothing a
 
 /* Whether the job was cancelled before it paid for any work. It still takes up disk space for the
    weights that came with it. */
-static bool ended_unpaid(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool was_cancelled_before_paying(const struct gm_broker *broker,
+                                        const struct gm_broker_job *job)
 {
     return job->state == GM_JOB_CANCELLED && job->budget.priced && gm_broker_price(broker) != 0 &&
            job->budget.spent_nano == 0;
@@ -76,7 +77,7 @@ static enum gm_status unpaid_jobs_remove(struct gm_broker *broker, size_t kept,
     for (size_t i = broker->job_count; i-- > 0;) {
         struct gm_broker_job *job = broker->jobs[i];
         char hex[2 * GM_ID_BYTES + 1];
-        if (!ended_unpaid(broker, job) ||
+        if (!was_cancelled_before_paying(broker, job) ||
             !(anybody || job->buyer == needy || job->buyer->unfunded) || count++ < kept)
             continue;
         gm_hex_encode(hex, job->id.bytes, GM_ID_BYTES);
@@ -144,11 +145,11 @@ static bool is_expired(const struct gm_broker *broker, const struct gm_broker_st
 static bool job_holds_blobs_idle(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     if (job->state != GM_JOB_RUNNING)
-        return ended_unpaid(broker, job);
+        return was_cancelled_before_paying(broker, job);
     return job->step == 0 || job->budget.stopped_unix_ms != 0 || job->buyer->unfunded;
 }
 
-static enum gm_status expired_drop(struct gm_broker *broker)
+static enum gm_status expired_staged_blobs_drop(struct gm_broker *broker)
 {
     bool any = false;
     for (size_t i = 0; !any && i < broker->staged_count; i++)
@@ -179,6 +180,6 @@ enum gm_status gm_broker_stages_tick(struct gm_broker *broker)
     if (broker->buyers.spares && is_short)
         GM_TRY(spare_blobs_drop(broker, NULL));
     GM_TRY(unpaid_jobs_remove(broker, is_short ? 0 : UNPAID_KEPT, NULL, is_short));
-    GM_TRY(expired_drop(broker));
+    GM_TRY(expired_staged_blobs_drop(broker));
     return gm_broker_buyers_tick(broker);
 }

@@ -132,7 +132,7 @@ static enum gm_status commit_check(const struct gm_broker *broker, const struct 
              !gm_broker_feed_was_read(segment, &commit.fed)))
             return gm_error_set(err, GM_STALE, "commit: step %u has not read what it was given",
                                 plan->first + head.count);
-        head = gm_segment_head_add(plan, &job->sizes.cost, &head, &commit);
+        head = gm_segment_head_after_step(plan, &job->sizes.cost, &head, &commit);
         if (head_contradicts_run(segment, &head))
             return gm_error_set(err, GM_UNTRUSTED,
                                 "commit: step %u is not what this key has signed before",
@@ -157,8 +157,8 @@ static enum gm_status evaluation_keep(struct gm_broker_segment *segment,
     return gm_broker_text_set(&segment->results, (struct gm_bytes){bits, sizeof bits});
 }
 
-static enum gm_status losses_note(struct gm_broker_job *job, uint32_t step,
-                                  const struct gm_step_commit *commit)
+static enum gm_status step_losses_record(struct gm_broker_job *job, uint32_t step,
+                                         const struct gm_step_commit *commit)
 {
     job->losses.last = commit->loss;
     job->losses.first = step == 0 ? commit->loss : job->losses.first;
@@ -173,13 +173,13 @@ static enum gm_status losses_note(struct gm_broker_job *job, uint32_t step,
 }
 
 /* Stores the steps that are new, and draws their audits. */
-static enum gm_status steps_take(struct gm_broker *broker, struct gm_broker_job *job,
-                                 struct gm_broker_segment *segment,
-                                 const struct gm_msg_commit *message)
+static enum gm_status new_steps_store_and_audit(struct gm_broker *broker, struct gm_broker_job *job,
+                                                struct gm_broker_segment *segment,
+                                                const struct gm_msg_commit *message)
 {
     struct gm_bytes steps = message->steps;
     const uint32_t end = gm_broker_segment_end(segment);
-    const struct gm_hash *nonces = gm_broker_nonces(broker, segment, end);
+    const struct gm_hash *nonces = gm_broker_remaining_step_nonces(broker, segment, end);
     if (nonces == NULL)
         return GM_NO_MEMORY;
     for (uint32_t step = (uint32_t)message->first; steps.size_bytes > 0; step++) {
@@ -190,12 +190,12 @@ static enum gm_status steps_take(struct gm_broker *broker, struct gm_broker_job 
             continue;
         GM_TRY(gm_broker_segment_append(job, segment, &commit));
         if (advances_job(job, segment) && commit.fed.feed.rollout_count > 0)
-            GM_TRY(gm_broker_answers_query(segment, &commit));
+            GM_TRY(gm_broker_answers_query_add(segment, &commit));
         GM_TRY(segment->plan.purpose == GM_SEGMENT_DISPUTE
-                   ? gm_broker_rerun_step(broker, job, segment, &commit)
+                   ? gm_broker_rerun_commit_handle(broker, job, segment, &commit)
                    : gm_broker_step_audit(broker, job, segment, &commit, nonces[step - end].bytes));
         if (advances_job(job, segment) && (!job->recipe.fed || commit.fed.feed.shard_count > 0))
-            GM_TRY(losses_note(job, step, &commit));
+            GM_TRY(step_losses_record(job, step, &commit));
         if (segment->lease->task.kind == GM_TASK_EVALUATE)
             GM_TRY(evaluation_keep(segment, &commit));
     }
@@ -263,7 +263,7 @@ static enum gm_status committed_reply(struct gm_broker *broker,
     said->finish = segment->finish;
     said->devices_max = gm_broker_run_devices_max(broker, segment);
     said->more = segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish;
-    gm_broker_nonce(broker, segment, gm_broker_segment_done(segment), said->nonce);
+    gm_broker_step_nonce_derive(broker, segment, gm_broker_segment_done(segment), said->nonce);
     GM_TRY(next_feed_put(broker, segment, said));
     gm_buf_init(&queries, GM_WIRE_BYTES_MAX);
     for (size_t i = 0; i < segment->query_count; i++) {
@@ -282,24 +282,24 @@ static enum gm_status committed_reply(struct gm_broker *broker,
 
 /* Stores a valid commit. A segment that was already told to finish gets no more time for further
    steps. */
-static enum gm_status commit_take(struct gm_broker *broker, struct gm_broker_job *job,
-                                  struct gm_broker_segment *segment,
-                                  const struct gm_msg_commit *commit)
+static enum gm_status commit_store(struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_broker_segment *segment,
+                                   const struct gm_msg_commit *commit)
 {
     const uint32_t before = gm_broker_segment_done(segment);
     const bool finished = segment->finish;
-    GM_TRY(steps_take(broker, job, segment, commit));
+    GM_TRY(new_steps_store_and_audit(broker, job, segment, commit));
     if (gm_broker_segment_done(segment) == before)
         return GM_OK;
     if (before == 0 && advances_job(job, segment))
         GM_TRY(gm_broker_text_set(&segment->results, commit->results));
-    gm_broker_run_devices_note(broker, segment, (uint32_t)commit->devices);
+    gm_broker_run_devices_record(broker, segment, (uint32_t)commit->devices);
     speed_measure(broker, job, segment);
     /* A run that differs from another one is told to finish at once. */
     segment->contradicted |= gm_broker_run_contradicted(job, segment);
     segment->finish |= segment->contradicted;
     if (!finished)
-        gm_broker_segment_extend(broker, job, segment);
+        gm_broker_segment_deadline_extend(broker, job, segment);
     gm_broker_mark_set(&segment->lease->mark);
     return gm_broker_text_set(&segment->lease->attestation, commit->token);
 }
@@ -321,15 +321,15 @@ enum gm_status gm_broker_commit(struct gm_broker *broker, const struct gm_msg_co
             GM_TRY(gm_broker_segment_fail(broker, segment, GM_BROKER_BLAME_OPEN, err.text));
             return gm_broker_refuse(broker, status, err.text);
         }
-        GM_TRY(commit_take(broker, job, segment, commit));
+        GM_TRY(commit_store(broker, job, segment, commit));
     }
     /* A side of a dispute that has answered keeps its lease while it waits for the other side. */
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish && segment->asked > 0 &&
         gm_broker_segment_open_queries(segment) == 0 &&
         gm_broker_lease_left_ms(broker, segment->lease, broker->event->now.mono_ms) <
             broker->config.lease_ms_min / 2)
-        gm_broker_segment_extend(broker, job, segment);
-    gm_broker_feed_offer(broker, job, segment);
+        gm_broker_segment_deadline_extend(broker, job, segment);
+    gm_broker_next_feed_assign(broker, job, segment);
     return committed_reply(broker, segment);
 }
 
@@ -349,8 +349,8 @@ static void evidence_arrival_note(struct gm_broker *broker, struct gm_broker_job
         *mean = *mean == 0 ? query->size_bytes : *mean - *mean / 8 + query->size_bytes / 8;
     broker->checks_wanted = true;
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
-        gm_broker_rerun_answered(broker, job, segment);
-    gm_broker_segment_extend(broker, job, segment);
+        gm_broker_rerun_answer_handle(broker, job, segment);
+    gm_broker_segment_deadline_extend(broker, job, segment);
 }
 
 enum gm_status gm_broker_evidence(struct gm_broker *broker, const struct gm_msg_evidence *evidence)
@@ -372,7 +372,7 @@ enum gm_status gm_broker_evidence(struct gm_broker *broker, const struct gm_msg_
         query->size_bytes = evidence->size_bytes;
         memcpy(query->evidence.bytes, evidence->root, GM_ROOT_BYTES);
         if (gm_broker_is_diloco(job) && segment->plan.purpose == GM_SEGMENT_TRAIN)
-            gm_broker_diloco_progress(broker, job, segment);
+            gm_broker_diloco_due_time_renew(broker, job, segment);
         gm_broker_mark_set(&segment->lease->mark);
     }
     if (memcmp(query->evidence.bytes, evidence->root, GM_ROOT_BYTES) != 0)
@@ -383,10 +383,11 @@ enum gm_status gm_broker_evidence(struct gm_broker *broker, const struct gm_msg_
 
 /* ---- ATTEST and UPLOADED ---- */
 
-static enum gm_status end_check(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                const struct gm_broker_segment *segment,
-                                const struct gm_msg_attest *attest, bool *diverged,
-                                struct gm_error *err)
+static enum gm_status final_attestation_check(const struct gm_broker *broker,
+                                              const struct gm_broker_job *job,
+                                              const struct gm_broker_segment *segment,
+                                              const struct gm_msg_attest *attest, bool *diverged,
+                                              struct gm_error *err)
 {
     const struct gm_segment_head head =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
@@ -405,17 +406,19 @@ static enum gm_status end_check(const struct gm_broker *broker, const struct gm_
 
 /* Whether a twin (a simultaneous second run) that its own worker ends early may earn its pay by
    uploading the state that it has reached. */
-static bool may_hand_over(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct gm_broker_segment *run)
+static bool may_upload_partial_state(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job,
+                                     const struct gm_broker_segment *run)
 {
-    return gm_broker_is_twin(job, run) && job->recipe.replicate_ppm == GM_PPM && !run->finish &&
-           !run->diverged && gm_broker_segment_done(run) < run->plan.count &&
+    return gm_broker_is_parallel_replay(job, run) && job->recipe.replicate_ppm == GM_PPM &&
+           !run->finish && !run->diverged && gm_broker_segment_done(run) < run->plan.count &&
            (broker->event->features & GM_FEATURE_EVIDENCE) != 0;
 }
 
 /* Notes that a trusted worker is paid for an incomplete replay, so that its next one is free. This
    cannot wait for the payment, since the next replay can be leased once this one is attested. */
-static void partial_replay_note(const struct gm_broker *broker, const struct gm_broker_segment *run)
+static void partial_replay_mark_paid(const struct gm_broker *broker,
+                                     const struct gm_broker_segment *run)
 {
     struct gm_broker_segment *first = gm_broker_segment_find(broker, &run->checks);
     if (first == NULL || !gm_broker_is_house(broker, &run->lease->key) ||
@@ -432,7 +435,8 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     struct gm_error err;
     bool diverged;
-    const enum gm_status status = end_check(broker, job, segment, attest, &diverged, &err);
+    const enum gm_status status =
+        final_attestation_check(broker, job, segment, attest, &diverged, &err);
     if (status != GM_OK) {
         GM_TRY(gm_broker_segment_fail(broker, segment, GM_BROKER_BLAME_OPEN, err.text));
         return gm_broker_refuse(broker, status, err.text);
@@ -446,9 +450,9 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     lease->upload_mono_ms = broker->event->now.mono_ms;
     segment->diverged = diverged;
     segment->sent_bytes = 0;
-    partial_replay_note(broker, segment);
+    partial_replay_mark_paid(broker, segment);
     segment->hands_over =
-        may_hand_over(broker, job, segment) &&
+        may_upload_partial_state(broker, job, segment) &&
         attest->roots.size_bytes == (size_t)job->recipe.state_count * GM_ROOT_BYTES;
     if (gm_broker_segment_uploads(job, segment) != NULL) {
         GM_TRY(gm_broker_text_set(&segment->roots, attest->roots));
@@ -456,8 +460,8 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
         if (lease->brought == NULL)
             return GM_NO_MEMORY;
     }
-    gm_broker_segment_extend(broker, job, segment);
-    gm_broker_segment_touch(job, segment);
+    gm_broker_segment_deadline_extend(broker, job, segment);
+    gm_broker_segment_mark_changed(job, segment);
     return gm_broker_receipt_reply(broker, lease);
 }
 
@@ -530,6 +534,6 @@ enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
     lease->state = GM_BROKER_LEASE_DONE;
     assert(lease->verdict == 0);
     lease->verdict = GM_VERDICT_PENDING;
-    gm_broker_segment_touch(job, segment);
+    gm_broker_segment_mark_changed(job, segment);
     return gm_broker_verdict_reply(broker, lease);
 }

@@ -29,13 +29,14 @@ double gm_broker_segment_upload_ms(const struct gm_broker *broker, const struct 
                : (double)bytes / GM_SPEED_HOME_UP_BYTES_PER_MS;
 }
 
-void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              struct gm_broker_segment *segment)
+void gm_broker_segment_deadline_extend(const struct gm_broker *broker,
+                                       const struct gm_broker_job *job,
+                                       struct gm_broker_segment *segment)
 {
     const struct gm_broker_config *config = &broker->config;
     const struct gm_broker_segmenting *all = &job->segments;
     struct gm_broker_lease *lease = segment->lease;
-    const double rate = gm_broker_pace(broker, job, &lease->key, lease->slot);
+    const double rate = gm_broker_slot_rate(broker, job, &lease->key, lease->slot);
     const double flops =
         (double)job->sizes.cost.step_flops + 2 * (double)job->sizes.cost.evaluate_flops;
     uint64_t ms =
@@ -54,8 +55,8 @@ void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_br
                                                                         lease->slot,
                                                                         job->sizes.delivery_bytes),
                              (double)job->sizes.delivery_bytes / SLOWEST_BYTES_PER_MS);
-    if (gm_broker_is_diloco(job) && gm_broker_segment_was_train(segment))
-        gm_broker_diloco_progress(broker, job, segment);
+    if (gm_broker_is_diloco(job) && gm_broker_segment_began_as_training(segment))
+        gm_broker_diloco_due_time_renew(broker, job, segment);
     lease->length_ms =
         (uint64_t)((int64_t)broker->event->now.mono_ms - lease->granted_mono_ms) + ms;
     gm_broker_mark_set(&lease->mark);
@@ -112,5 +113,5 @@ bool gm_broker_segment_late(const struct gm_broker *broker, const struct gm_brok
     if (supply->proven_idle_rate >= 0)
         return took_ms > new_key_allowed_ms(broker, job, segment, supply->proven_idle_rate);
     return took_ms > fmax(new_key_allowed_ms(broker, job, segment, supply->proven_rate),
-                          (double)gm_length_longest_ms(broker->config.segment_ms));
+                          (double)gm_length_segment_max_ms(broker->config.segment_ms));
 }

@@ -10,8 +10,9 @@ double gm_broker_segment_upload_ms(const struct gm_broker *broker, const struct 
                                    uint32_t slot, uint64_t bytes);
 /* Extends the deadline of a segment that has shown progress, by as long as its next commit or
    upload may take. */
-void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              struct gm_broker_segment *segment);
+void gm_broker_segment_deadline_extend(const struct gm_broker *broker,
+                                       const struct gm_broker_job *job,
+                                       struct gm_broker_segment *segment);
 /* Whether a new key's segment is taking too long, while a key with verified work could run its
    steps. */
 bool gm_broker_segment_late(const struct gm_broker *broker, const struct gm_broker_job *job,

@@ -50,7 +50,7 @@ static double step_ms(const struct gm_broker *broker, const struct gm_broker_job
                       struct gm_task_id task, const struct gm_key_public *key, uint32_t slot)
 {
     const struct gm_segment_cost cost = job->sizes.cost;
-    const double rate = gm_broker_pace(broker, job, key, slot);
+    const double rate = gm_broker_slot_rate(broker, job, key, slot);
     const uint64_t flops = task.kind == GM_TASK_EVALUATE ? cost.evaluate_flops : cost.step_flops;
     return rate == 0 ? 0 : (double)flops * 1000 / rate;
 }
@@ -82,8 +82,9 @@ static uint32_t run_count(const struct gm_broker_job *job, struct gm_task_id tas
     return count;
 }
 
-void gm_broker_diloco_progress(const struct gm_broker *broker, const struct gm_broker_job *job,
-                               struct gm_broker_segment *segment)
+void gm_broker_diloco_due_time_renew(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job,
+                                     struct gm_broker_segment *segment)
 {
     const struct gm_broker_lease *lease = segment->lease;
     const struct gm_broker_segmenting *all = &job->segments;
@@ -138,8 +139,9 @@ static double run_remaining_ms(const struct gm_broker *broker, const struct gm_b
 
 /* Whether the run's task should be leased again: its slot has failed before, has gone silent or has
    stalled, or the requesting slot would finish sooner even from the beginning. */
-static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *job,
-                    const struct gm_broker_segment *run, const struct gm_broker_parked *request)
+static bool run_needs_backup(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_segment *run,
+                             const struct gm_broker_parked *request)
 {
     const struct gm_broker_lease *lease = run->lease;
     const uint64_t now = broker->event->now.mono_ms,
@@ -158,8 +160,8 @@ static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *
 
 /* The run may have lost by being slower than it claimed, so the wait also allows for its actual
    time per step. */
-bool gm_broker_diloco_loser_stalls(const struct gm_broker *broker,
-                                   const struct gm_broker_segment *segment)
+bool gm_broker_diloco_replay_is_stalled(const struct gm_broker *broker,
+                                        const struct gm_broker_segment *segment)
 {
     const uint64_t now = broker->event->now.mono_ms;
     if (segment->plan.purpose != GM_SEGMENT_REPLAY || segment->due_mono_ms == 0 ||
@@ -177,13 +179,14 @@ bool gm_broker_diloco_loser_stalls(const struct gm_broker *broker,
 static bool is_too_slow(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_parked *request)
 {
-    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
+    const double rate = gm_broker_slot_rate(broker, job, &request->key, request->slot);
     for (size_t i = 0; rate > 0 && i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
         const struct gm_broker_lease *lease = run->lease;
         if (lease->state == GM_BROKER_LEASE_LIVE && broker->event->now.mono_ms < run->due_mono_ms &&
-            gm_broker_pace_known(broker, job, &lease->key, lease->slot) &&
-            !gm_fit_is_worth_a_replica(rate, gm_broker_pace(broker, job, &lease->key, lease->slot),
+            gm_broker_has_measured_speed(broker, job, &lease->key, lease->slot) &&
+            !gm_fit_is_worth_a_replica(rate,
+                                       gm_broker_slot_rate(broker, job, &lease->key, lease->slot),
                                        job->recipe.shard_count))
             return true;
     }
@@ -197,17 +200,17 @@ static bool trusted_may_run(const struct gm_broker *broker, const struct gm_brok
 {
     const struct gm_broker_job_supply *supply = &job->segments.supply;
     const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
-    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
+    const double rate = gm_broker_slot_rate(broker, job, &request->key, request->slot);
     const uint64_t recalled_ms = job->segments.recalled_mono_ms;
     if (recalled_ms != 0 && broker->event->now.mono_ms - recalled_ms < broker->config.segment_ms &&
         broker->index.active_count > 1)
         return false;
-    if (gm_fit_keeps_up(supply->idle_rate, rate) && supply->idle_rate > 0 &&
+    if (gm_fit_is_fast_enough(supply->idle_rate, rate) && supply->idle_rate > 0 &&
         waited_ms < gm_broker_silence_ms(&broker->config))
         return false;
-    return gm_fit_keeps_up(rate, supply->capacity.segment_flops_per_s) ||
+    return gm_fit_is_fast_enough(rate, supply->capacity.segment_flops_per_s) ||
            job->segments.stalls >= GM_BROKER_STALLS_MAX ||
-           (!gm_broker_runs_awaited(job) && waited_ms > broker->config.segment_ms);
+           (!gm_broker_job_awaits_runs(job) && waited_ms > broker->config.segment_ms);
 }
 
 /* Whether this key may run the task. A replica that is claimed to diverge goes to a trusted worker
@@ -222,7 +225,7 @@ static bool key_may_run(const struct gm_broker *broker, const struct gm_broker_j
     const bool suspect =
         gm_key_public_equal(&request->key, &all->suspect) || (worker != NULL && worker->faults > 0);
     if (task.kind == GM_TASK_GRADIENT && gm_broker_divergence_claimed(job)) {
-        if (!gm_broker_may_test_claim(broker, job, &request->key))
+        if (!gm_broker_may_test_nan_claim(broker, job, &request->key))
             return false;
         const struct gm_diloco_run run = gm_diloco_run_of(&job->recipe.diloco, task);
         const double trusted_ms = all->supply.trusted_step_ms * run.count;
@@ -248,7 +251,7 @@ static bool may_run(const struct gm_broker *broker, const struct gm_broker_job *
             continue;
         count += !established || gm_broker_is_established(broker, job, &run->lease->key);
         if ((count == RUNS_MAX || gm_key_public_equal(&run->lease->key, &request->key) ||
-             !is_late(broker, job, run, request)))
+             !run_needs_backup(broker, job, run, request)))
             return false;
     }
     return key_may_run(broker, job, task, request);
@@ -264,8 +267,9 @@ struct rank {
     double ms;
 };
 
-static struct rank rank_of(const struct gm_broker *broker, const struct gm_broker_job *job,
-                           struct gm_task_id task, const struct gm_broker_parked *request)
+static struct rank slot_rank_for_task(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job, struct gm_task_id task,
+                                      const struct gm_broker_parked *request)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     const bool failed = peer != NULL && peer->slots[request->slot].round.undelivered &&
@@ -281,8 +285,9 @@ static struct rank rank_of(const struct gm_broker *broker, const struct gm_broke
 
 /* Whether a slot that would have to download the weights should wait a moment. The last round's
    slots, which have them, may be between two requests when the next round begins. */
-static bool is_too_early(const struct gm_broker *broker, const struct gm_broker_job *job,
-                         const struct gm_broker_parked *request)
+static bool should_yield_to_warm_slot(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
+                                      const struct gm_broker_parked *request)
 {
     int64_t begun_ms = (int64_t)job->step_mono_ms;
     if (job->step == 0 || has_weights(broker, job, &request->key, request->slot))
@@ -302,11 +307,11 @@ static bool yields_to_better_slots(const struct gm_broker *broker, const struct 
                                    struct gm_task_id task, uint32_t open,
                                    const struct gm_broker_parked *request)
 {
-    const struct rank own = rank_of(broker, job, task, request);
+    const struct rank own = slot_rank_for_task(broker, job, task, request);
     uint32_t better = 0;
     for (size_t i = 0; i < broker->parked_count && better < open; i++) {
         const struct gm_broker_parked *other = &broker->parked[i];
-        const struct rank rank = rank_of(broker, job, task, other);
+        const struct rank rank = slot_rank_for_task(broker, job, task, other);
         better += (rank.tier != own.tier ? rank.tier < own.tier : rank.ms < own.ms) &&
                   gm_broker_segment_fits(broker, job, other) && !is_too_slow(broker, job, other) &&
                   may_run(broker, job, task, other);
@@ -363,7 +368,7 @@ const struct gm_broker_task *gm_broker_diloco_pick(const struct gm_broker *broke
     if (!gm_broker_segment_fits(broker, job, request) || is_too_slow(broker, job, request))
         return NULL;
     const struct gm_broker_task *replica =
-        replicas && round_goes_on(job) && !is_too_early(broker, job, request)
+        replicas && round_goes_on(job) && !should_yield_to_warm_slot(broker, job, request)
             ? task_of_kind_pick(broker, job, GM_TASK_GRADIENT, request)
             : NULL;
     return replica != NULL ? replica : task_of_kind_pick(broker, job, GM_TASK_EVALUATE, request);

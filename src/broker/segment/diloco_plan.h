@@ -21,12 +21,13 @@ void gm_broker_diloco_begin(struct gm_broker *broker, const struct gm_broker_job
                             struct gm_broker_segment *segment);
 /* Records that the run has shown progress, and sets the time by which it must show more or count as
    late. */
-void gm_broker_diloco_progress(const struct gm_broker *broker, const struct gm_broker_job *job,
-                               struct gm_broker_segment *segment);
+void gm_broker_diloco_due_time_renew(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job,
+                                     struct gm_broker_segment *segment);
 /* Whether a run that lost the race for its replica has stalled, while the winner's pay and perhaps
    the job wait for it. */
-bool gm_broker_diloco_loser_stalls(const struct gm_broker *broker,
-                                   const struct gm_broker_segment *segment);
+bool gm_broker_diloco_replay_is_stalled(const struct gm_broker *broker,
+                                        const struct gm_broker_segment *segment);
 /* Whether the next round would take twice as long if this slot were busy with a replay. */
 bool gm_broker_diloco_round_needs_slot(const struct gm_broker *broker,
                                        const struct gm_broker_job *job,

@@ -17,17 +17,17 @@ static void loser_demote_to_replay(struct gm_broker *broker, struct gm_broker_jo
     loser->demoted = true;
     loser->plan.purpose = GM_SEGMENT_REPLAY;
     loser->checks = winner->lease->id;
-    gm_broker_diloco_progress(broker, job, loser);
+    gm_broker_diloco_due_time_renew(broker, job, loser);
     loser->second = GM_BROKER_SECOND_NONE;
     if (loser->lease->state == GM_BROKER_LEASE_LIVE && !loser->finish) {
         loser->finish = true;
-        gm_broker_segment_extend(broker, job, loser);
+        gm_broker_segment_deadline_extend(broker, job, loser);
     }
-    gm_broker_segment_touch(job, loser);
+    gm_broker_segment_mark_changed(job, loser);
 }
 
-enum gm_status gm_broker_diloco_adopt(struct gm_broker *broker, struct gm_broker_job *job,
-                                      struct gm_broker_segment *segment)
+enum gm_status gm_broker_diloco_result_accept(struct gm_broker *broker, struct gm_broker_job *job,
+                                              struct gm_broker_segment *segment)
 {
     const struct gm_broker_lease *lease = segment->lease;
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
@@ -52,8 +52,9 @@ enum gm_status gm_broker_diloco_adopt(struct gm_broker *broker, struct gm_broker
 
 /* Nobody could check an incomplete replica against another run, so it is paid only if the broker
    has ended it. */
-enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_broker_job *job,
-                                           struct gm_broker_segment *segment)
+enum gm_status gm_broker_diloco_partial_run_close(struct gm_broker *broker,
+                                                  struct gm_broker_job *job,
+                                                  struct gm_broker_segment *segment)
 {
     if (segment->diverged && segment->lease->task.kind == GM_TASK_GRADIENT) {
         GM_TRY(gm_broker_nan_claim_note(broker, job, segment));

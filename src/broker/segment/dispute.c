@@ -23,13 +23,13 @@ static uint32_t differing_step(const struct gm_broker_job *job,
                                const struct gm_broker_segment *second)
 {
     return gm_diloco_job_step(gm_broker_segment_recipe(job),
-                              gm_broker_overlap(segment, second).end);
+                              gm_broker_runs_compare(segment, second).end);
 }
 
 static bool claims_nan(const struct gm_broker_segment *segment,
                        const struct gm_broker_segment *second)
 {
-    return gm_broker_overlap(segment, second).end == gm_broker_segment_end(second);
+    return gm_broker_runs_compare(segment, second).end == gm_broker_segment_end(second);
 }
 
 /* ---- opening a dispute ---- */
@@ -47,7 +47,7 @@ static bool challenge_is_credible(const struct gm_broker *broker, const struct g
         return false; /* A second run can cast doubt on only one segment at a time. */
     /* A claim of NaN needs evidence first, or merely making one would undo every finite result. */
     if (second->is_claim)
-        return gm_broker_dispute_answer(job, second, GM_BROKER_CHALLENGER) != NULL;
+        return gm_broker_dispute_answered_rerun(job, second, GM_BROKER_CHALLENGER) != NULL;
     if (gm_broker_is_established(broker, job, &second->lease->key))
         return true;
     if (job->segments.disputes > GM_BROKER_DISPUTES_APPROVED)
@@ -59,7 +59,7 @@ static bool challenge_is_credible(const struct gm_broker *broker, const struct g
     if (second->demoted)
         return false; /* This key was not drawn at random as a checker. */
     return !claims_nan(segment, second) ||
-           gm_broker_dispute_answer(job, second, GM_BROKER_CHALLENGER) != NULL;
+           gm_broker_dispute_answered_rerun(job, second, GM_BROKER_CHALLENGER) != NULL;
 }
 
 static enum gm_status dispute_stage_begin(struct gm_broker *broker, struct gm_broker_job *job,
@@ -68,17 +68,17 @@ static enum gm_status dispute_stage_begin(struct gm_broker *broker, struct gm_br
                                           struct gm_query_place place)
 {
     struct gm_broker_segment *rerun;
-    gm_broker_dispute_enter(dispute, phase);
+    gm_broker_dispute_phase_set(dispute, phase);
     dispute->dispute.place = place;
     dispute->dispute.asked_unix_ms = broker->event->now.unix_ms;
-    gm_broker_segment_touch(job, dispute);
+    gm_broker_segment_mark_changed(job, dispute);
     broker->out->sweep = true;
     for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
         if (rerun->query_count == 0)
             continue;
-        gm_broker_segment_touch(job, rerun);
+        gm_broker_segment_mark_changed(job, rerun);
         if (rerun->lease->state == GM_BROKER_LEASE_LIVE && !rerun->finish)
-            GM_TRY(gm_broker_dispute_query(broker, job, rerun, dispute));
+            GM_TRY(gm_broker_dispute_query_issue(broker, job, rerun, dispute));
         else
             gm_broker_query_remove(rerun, rerun->queries);
     }
@@ -93,7 +93,8 @@ static bool claim_skips_recheck(const struct gm_broker_job *job,
 {
     for (size_t i = 0; second->is_claim && segment->rechecks && i < job->segments.count; i++) {
         const struct gm_broker_segment *first = job->segments.at[i];
-        if (gm_broker_overlap(first, second).differs && gm_broker_dispute_of(job, first) != NULL)
+        if (gm_broker_runs_compare(first, second).differs &&
+            gm_broker_challenger_of(job, first) != NULL)
             return true;
     }
     return false;
@@ -105,7 +106,7 @@ enum gm_status gm_broker_run_mismatch_handle(struct gm_broker *broker, struct gm
 {
     if (second->dispute.phase == GM_BROKER_DISPUTE_UNSTAGED)
         GM_TRY(gm_broker_dispute_end(broker, job, second, GM_BROKER_NEITHER));
-    if (!gm_broker_is_challenger(second) && gm_broker_dispute_of(job, segment) == NULL &&
+    if (!gm_broker_is_challenger(second) && gm_broker_challenger_of(job, segment) == NULL &&
         !claim_skips_recheck(job, segment, second)) {
         *changed = true;
         second->checks = segment->lease->id;
@@ -114,7 +115,7 @@ enum gm_status gm_broker_run_mismatch_handle(struct gm_broker *broker, struct gm
                dispute. */
             segment->second = GM_BROKER_SECOND_NONE;
         second->disputed_trace = segment->disputed_trace = (struct gm_hash){{0}};
-        gm_broker_segment_touch(job, segment);
+        gm_broker_segment_mark_changed(job, segment);
         job->segments.disputes++;
         GM_TRY(gm_broker_dispute_record_open(broker, job, second));
         GM_TRY(dispute_stage_begin(broker, job, second, GM_BROKER_DISPUTE_TRACE,
@@ -136,7 +137,7 @@ static enum gm_status run_forfeit(struct gm_broker *broker, struct gm_broker_job
 {
     gm_broker_weight_set(gm_broker_worker_find(broker, &run->lease->key), 0,
                          broker->event->now.unix_ms);
-    gm_broker_strike(job, &run->lease->key, GM_BROKER_STRIKES_OUT);
+    gm_broker_strikes_add_or_clear(job, &run->lease->key, GM_BROKER_STRIKES_OUT);
     job->tally.silent++;
     /* A false claim of NaN also costs the key its trust, or it would be drawn to test the next
        claim. */
@@ -158,18 +159,19 @@ enum gm_status gm_broker_nan_claim_close(struct gm_broker *broker, struct gm_bro
     return gm_broker_second_run_close(broker, job, claim);
 }
 
-static enum gm_status side_loses(struct gm_broker *broker, struct gm_broker_job *job,
-                                 const struct gm_broker_segment *rerun, const char *why)
+static enum gm_status rerun_side_forfeit(struct gm_broker *broker, struct gm_broker_job *job,
+                                         const struct gm_broker_segment *rerun, const char *why)
 {
-    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
-    return run_forfeit(broker, job, gm_broker_dispute_run(broker, dispute, rerun->side), why);
+    struct gm_broker_segment *dispute = gm_broker_dispute_of_rerun(job, rerun);
+    return run_forfeit(broker, job, gm_broker_dispute_side_run(broker, dispute, rerun->side), why);
 }
 
 /* Ends a dispute that no tile can decide. Nobody loses, and the steps are computed again. */
 static enum gm_status dispute_end_undecided(struct gm_broker *broker, struct gm_broker_job *job,
                                             struct gm_broker_segment *dispute)
 {
-    struct gm_broker_segment *segment = gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER);
+    struct gm_broker_segment *segment =
+        gm_broker_dispute_side_run(broker, dispute, GM_BROKER_DEFENDER);
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: no tile can decide the dispute about step %u",
                               job->recipe.name, differing_step(job, segment, dispute)));
@@ -178,7 +180,7 @@ static enum gm_status dispute_end_undecided(struct gm_broker *broker, struct gm_
     return gm_broker_segment_close(broker, job, segment);
 }
 
-static bool has_passed(const struct gm_broker_segment *answer)
+static bool answer_passed_check(const struct gm_broker_segment *answer)
 {
     return answer != NULL && answer->queries->state == GM_BROKER_QUERY_PASSED;
 }
@@ -188,18 +190,19 @@ enum gm_status gm_broker_dispute_settle(struct gm_broker *broker, struct gm_brok
                                         struct gm_broker_segment *dispute, bool *changed)
 {
     static const char why[] = "its worker did not answer in a dispute";
-    struct gm_broker_segment *segment = gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER);
+    struct gm_broker_segment *segment =
+        gm_broker_dispute_side_run(broker, dispute, GM_BROKER_DEFENDER);
     const struct gm_broker_segment *answers[2];
     bool absent[2];
     assert(segment != NULL && segment->adopted);
     for (enum gm_broker_party side = GM_BROKER_DEFENDER; side < GM_BROKER_NEITHER; side++) {
-        answers[side] = gm_broker_dispute_answer(job, dispute, side);
+        answers[side] = gm_broker_dispute_answered_rerun(job, dispute, side);
         absent[side] = answers[side] == NULL && gm_broker_dispute_expired(broker, dispute) &&
-                       gm_broker_dispute_rerun(job, dispute, side) == NULL &&
+                       gm_broker_dispute_open_rerun(job, dispute, side) == NULL &&
                        gm_broker_dispute_side_must_answer(broker, job, dispute, side);
     }
-    const bool passed =
-        has_passed(answers[GM_BROKER_DEFENDER]) && has_passed(answers[GM_BROKER_CHALLENGER]);
+    const bool passed = answer_passed_check(answers[GM_BROKER_DEFENDER]) &&
+                        answer_passed_check(answers[GM_BROKER_CHALLENGER]);
     *changed = passed || absent[GM_BROKER_DEFENDER] || absent[GM_BROKER_CHALLENGER];
     if (passed)
         return dispute_end_undecided(broker, job, dispute);
@@ -220,11 +223,11 @@ static bool rerun_is_consistent(const struct gm_broker *broker, struct gm_broker
                                 const struct gm_step_commit *commit)
 {
     static const struct gm_hash unknown;
-    const struct gm_broker_segment *run = gm_broker_dispute_run(broker, dispute, rerun->side);
+    const struct gm_broker_segment *run = gm_broker_dispute_side_run(broker, dispute, rerun->side);
     const uint32_t step = gm_broker_segment_end(rerun) - 1;
     if (step < gm_broker_segment_end(run)
             ? !gm_broker_step_agrees(run, rerun, step)
-            : gm_broker_step_agrees(gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER),
+            : gm_broker_step_agrees(gm_broker_dispute_side_run(broker, dispute, GM_BROKER_DEFENDER),
                                     rerun, step))
         return false;
     return !gm_segment_step_is_disputed(&rerun->plan, step) ||
@@ -232,37 +235,37 @@ static bool rerun_is_consistent(const struct gm_broker *broker, struct gm_broker
            gm_hash_equal(&run->disputed_trace, &commit->trace);
 }
 
-enum gm_status gm_broker_rerun_step(struct gm_broker *broker, struct gm_broker_job *job,
-                                    struct gm_broker_segment *rerun,
-                                    const struct gm_step_commit *commit)
+enum gm_status gm_broker_rerun_commit_handle(struct gm_broker *broker, struct gm_broker_job *job,
+                                             struct gm_broker_segment *rerun,
+                                             const struct gm_step_commit *commit)
 {
-    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
+    struct gm_broker_segment *dispute = gm_broker_dispute_of_rerun(job, rerun);
     if (dispute == NULL)
         return GM_OK;
     if (!rerun_is_consistent(broker, dispute, rerun, commit))
-        return side_loses(broker, job, rerun, "its worker contradicted it in a dispute");
+        return rerun_side_forfeit(broker, job, rerun, "its worker contradicted it in a dispute");
     if (!gm_segment_step_is_disputed(&rerun->plan, gm_broker_segment_end(rerun) - 1))
         return GM_OK;
-    struct gm_broker_segment *run = gm_broker_dispute_run(broker, dispute, rerun->side);
+    struct gm_broker_segment *run = gm_broker_dispute_side_run(broker, dispute, rerun->side);
     run->disputed_trace = commit->trace;
-    gm_broker_segment_touch(job, run);
+    gm_broker_segment_mark_changed(job, run);
     GM_TRY(gm_broker_step_query_add(rerun, commit));
-    return gm_broker_dispute_query(broker, job, rerun, dispute);
+    return gm_broker_dispute_query_issue(broker, job, rerun, dispute);
 }
 
-void gm_broker_rerun_answered(struct gm_broker *broker, struct gm_broker_job *job,
-                              struct gm_broker_segment *rerun)
+void gm_broker_rerun_answer_handle(struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_broker_segment *rerun)
 {
-    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
+    struct gm_broker_segment *dispute = gm_broker_dispute_of_rerun(job, rerun);
     rerun->waits_mono_ms = broker->event->now.mono_ms;
-    gm_broker_segment_touch(job, rerun);
+    gm_broker_segment_mark_changed(job, rerun);
     if (dispute == NULL) {
         gm_broker_query_remove(rerun, rerun->queries);
     } else if (rerun->side == GM_BROKER_CHALLENGER &&
                dispute->dispute.phase == GM_BROKER_DISPUTE_TRACE) {
         /* The deadline restarts, since the first worker may have to answer only now. */
         dispute->dispute.asked_unix_ms = broker->event->now.unix_ms;
-        gm_broker_segment_touch(job, dispute);
+        gm_broker_segment_mark_changed(job, dispute);
         job->news = true;
     }
 }
@@ -272,16 +275,17 @@ void gm_broker_rerun_answered(struct gm_broker *broker, struct gm_broker_job *jo
 bool gm_broker_rerun_should_end(const struct gm_broker *broker, const struct gm_broker_job *job,
                                 const struct gm_broker_segment *rerun)
 {
-    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
-    if (dispute == NULL || gm_broker_dispute_answer(job, dispute, rerun->side) != rerun)
+    struct gm_broker_segment *dispute = gm_broker_dispute_of_rerun(job, rerun);
+    if (dispute == NULL || gm_broker_dispute_answered_rerun(job, dispute, rerun->side) != rerun)
         return dispute == NULL;
     const enum gm_broker_party opponent =
         rerun->side == GM_BROKER_DEFENDER ? GM_BROKER_CHALLENGER : GM_BROKER_DEFENDER;
-    const bool comes = gm_broker_dispute_rerun(job, dispute, opponent) != NULL ||
-                       gm_broker_dispute_answer(job, dispute, opponent) != NULL;
-    const struct gm_broker_lease *other = gm_broker_dispute_run(broker, dispute, opponent)->lease;
+    const bool comes = gm_broker_dispute_open_rerun(job, dispute, opponent) != NULL ||
+                       gm_broker_dispute_answered_rerun(job, dispute, opponent) != NULL;
+    const struct gm_broker_lease *other =
+        gm_broker_dispute_side_run(broker, dispute, opponent)->lease;
     const uint64_t patience_ms =
-        comes ? gm_length_longest_ms(broker->config.segment_ms) + broker->config.lease_ms_min
+        comes ? gm_length_segment_max_ms(broker->config.segment_ms) + broker->config.lease_ms_min
         : gm_broker_key_can_run(broker, job, &other->key) ? broker->config.lease_ms_min
                                                           : 0;
     return broker->event->now.mono_ms - rerun->waits_mono_ms >= patience_ms;
@@ -300,7 +304,7 @@ static enum gm_status untraced_nan_settle(struct gm_broker *broker, struct gm_br
         gm_broker_segment_end(rerun) == gm_broker_segment_end(dispute) &&
         gm_broker_is_established(broker, job, &lease->key))
         return dispute_end_undecided(broker, job, dispute);
-    return side_loses(broker, job, rerun, "its worker did not trace the step in a dispute");
+    return rerun_side_forfeit(broker, job, rerun, "its worker did not trace the step in a dispute");
 }
 
 /* Whether an ended rerun is kept. A side's first complete rerun is, because it is paid if the side
@@ -320,7 +324,7 @@ static bool rerun_is_kept(const struct gm_broker_job *job, const struct gm_broke
 enum gm_status gm_broker_rerun_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_segment *rerun, bool *changed)
 {
-    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
+    struct gm_broker_segment *dispute = gm_broker_dispute_of_rerun(job, rerun);
     *changed = dispute == NULL || !rerun_is_kept(job, dispute, rerun);
     if (!*changed)
         return GM_OK;
@@ -334,24 +338,24 @@ enum gm_status gm_broker_rerun_settle(struct gm_broker *broker, struct gm_broker
                : gm_broker_segment_void(broker, job, rerun, "its part in the dispute is over");
 }
 
-enum gm_status gm_broker_dispute_checked(struct gm_broker *broker, struct gm_broker_job *job,
-                                         struct gm_broker_segment *rerun,
-                                         const struct gm_broker_checked *checked)
+enum gm_status gm_broker_dispute_verdict_apply(struct gm_broker *broker, struct gm_broker_job *job,
+                                               struct gm_broker_segment *rerun,
+                                               const struct gm_broker_checked *checked)
 {
     static const char unfit[] = "its worker's evidence in a dispute does not fit its commit";
     const struct gm_evidence_difference *difference = &checked->difference;
-    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
+    struct gm_broker_segment *dispute = gm_broker_dispute_of_rerun(job, rerun);
     if (dispute == NULL)
         return GM_OK;
     if (checked->outcome == GM_BROKER_OUTCOME_UNANSWERED)
-        return side_loses(broker, job, rerun, unfit);
+        return rerun_side_forfeit(broker, job, rerun, unfit);
     if (dispute->dispute.phase == GM_BROKER_DISPUTE_TILE) {
         rerun->queries->state = GM_BROKER_QUERY_PASSED;
         return GM_OK;
     }
     /* The other side's answer may have been lost during the check, and replaced by a new one. */
     const struct gm_broker_segment *other =
-        gm_broker_dispute_answer(job, dispute, GM_BROKER_CHALLENGER);
+        gm_broker_dispute_answered_rerun(job, dispute, GM_BROKER_CHALLENGER);
     rerun->queries->checking = false;
     broker->checks_wanted = true;
     if (other == NULL || !other->queries->checking)
@@ -359,8 +363,8 @@ enum gm_status gm_broker_dispute_checked(struct gm_broker *broker, struct gm_bro
     const bool compared = checked->outcome == GM_BROKER_OUTCOME_RIGHT;
     if (compared &&
         !(difference->valid[GM_BROKER_DEFENDER] && difference->valid[GM_BROKER_CHALLENGER]))
-        return side_loses(broker, job, difference->valid[GM_BROKER_CHALLENGER] ? rerun : other,
-                          unfit);
+        return rerun_side_forfeit(broker, job,
+                                  difference->valid[GM_BROKER_CHALLENGER] ? rerun : other, unfit);
     if (!compared || !difference->found)
         return dispute_end_undecided(broker, job, dispute);
     return dispute_stage_begin(broker, job, dispute,

@@ -28,20 +28,20 @@ enum gm_status gm_broker_rerun_settle(struct gm_broker *broker, struct gm_broker
 
 /* Handles a step that a dispute's rerun has just committed. The rerun is not freed, even if the
    step decides the dispute. */
-enum gm_status gm_broker_rerun_step(struct gm_broker *broker, struct gm_broker_job *job,
-                                    struct gm_broker_segment *rerun,
-                                    const struct gm_step_commit *commit) GM_MUST_USE;
+enum gm_status gm_broker_rerun_commit_handle(struct gm_broker *broker, struct gm_broker_job *job,
+                                             struct gm_broker_segment *rerun,
+                                             const struct gm_step_commit *commit) GM_MUST_USE;
 /* Whether a dispute's rerun should end, because it has answered and has waited long enough for the
    other side. */
 bool gm_broker_rerun_should_end(const struct gm_broker *broker, const struct gm_broker_job *job,
                                 const struct gm_broker_segment *rerun);
 /* Handles the outcome of checking a rerun's answer, if that outcome is not a fraud proof. */
-enum gm_status gm_broker_dispute_checked(struct gm_broker *broker, struct gm_broker_job *job,
-                                         struct gm_broker_segment *rerun,
-                                         const struct gm_broker_checked *checked) GM_MUST_USE;
+enum gm_status gm_broker_dispute_verdict_apply(struct gm_broker *broker, struct gm_broker_job *job,
+                                               struct gm_broker_segment *rerun,
+                                               const struct gm_broker_checked *checked) GM_MUST_USE;
 
 /* Records that the evidence for a rerun's query has arrived. */
-void gm_broker_rerun_answered(struct gm_broker *broker, struct gm_broker_job *job,
-                              struct gm_broker_segment *rerun);
+void gm_broker_rerun_answer_handle(struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_broker_segment *rerun);
 
 #endif

@@ -47,7 +47,7 @@ static enum gm_status nan_claim_store(struct gm_broker *broker, struct gm_broker
     lease->granted_mono_ms = own->granted_mono_ms;
     lease->task = gm_broker_unit(job)->segment_task(job, plan.first);
     lease->inputs_root = gm_state_root(plan.state, plan.state_count);
-    gm_broker_segment_touch(job, claim);
+    gm_broker_segment_mark_changed(job, claim);
     GM_TRY(gm_broker_segment_plan_copy(claim, &plan));
     return gm_broker_text_set(&lease->attestation, gm_broker_text_view(&own->attestation));
 }
@@ -65,7 +65,7 @@ enum gm_status gm_broker_nan_claim_note(struct gm_broker *broker, struct gm_brok
     const bool open = gm_broker_divergence_claimed(job);
     const bool confirms = gm_broker_buyer_trusts(broker, job, key);
     if (!established)
-        gm_broker_stall_note(job, key);
+        gm_broker_job_stall_record(job, key);
     if (open &&
         (all->claim == GM_BROKER_CLAIM_CONFIRMED || (!confirms && all->claimed_step < step)))
         return GM_OK;
@@ -90,8 +90,8 @@ static bool other_runs_awaited(const struct gm_broker_job *job)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
-        if (!gm_broker_outlives_job(job, run) && !run->is_claim &&
-            !(gm_broker_is_twin(job, run) && gm_broker_segment_delivered(run)))
+        if (!gm_broker_run_may_outlive_job(job, run) && !run->is_claim &&
+            !(gm_broker_is_parallel_replay(job, run) && gm_broker_segment_delivered(run)))
             return true;
     }
     return false;

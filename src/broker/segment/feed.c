@@ -20,8 +20,9 @@
 
 /* Returns the sender's job with this id, if it takes feeds. Otherwise it writes the error reply and
    returns NULL. */
-static struct gm_broker_job *fed_job(struct gm_broker *broker, const uint8_t id[static GM_ID_BYTES],
-                                     enum gm_status *status)
+static struct gm_broker_job *sender_feed_job_find(struct gm_broker *broker,
+                                                  const uint8_t id[static GM_ID_BYTES],
+                                                  enum gm_status *status)
 {
     const struct gm_broker_id name = gm_broker_id_of(id);
     struct gm_broker_job *job = gm_broker_job_find(broker, &name);
@@ -58,7 +59,7 @@ static enum gm_status feeds_reply(struct gm_broker *broker, const struct gm_brok
 enum gm_status gm_broker_feeds_ask(struct gm_broker *broker, const struct gm_msg_feeds_ask *ask)
 {
     enum gm_status status;
-    const struct gm_broker_job *job = fed_job(broker, ask->job, &status);
+    const struct gm_broker_job *job = sender_feed_job_find(broker, ask->job, &status);
     return job == NULL ? status : feeds_reply(broker, job, ask->step);
 }
 
@@ -99,7 +100,7 @@ enum gm_status gm_broker_feed(struct gm_broker *broker, const struct gm_msg_feed
 {
     enum gm_status status;
     struct gm_error err;
-    struct gm_broker_job *job = fed_job(broker, message->job, &status);
+    struct gm_broker_job *job = sender_feed_job_find(broker, message->job, &status);
     if (job == NULL)
         return status;
     const struct gm_feed feed = gm_feed_load(message->feed);
@@ -113,7 +114,7 @@ enum gm_status gm_broker_feed(struct gm_broker *broker, const struct gm_msg_feed
     if (gm_broker_feed_awaited(job))
         job->step_mono_ms = job->segments.progress_mono_ms = broker->event->now.mono_ms;
     GM_TRY(gm_broker_feed_append(job, &feed));
-    gm_broker_feed_touch(job, job->feeds[message->step]);
+    gm_broker_feed_mark_changed(job, job->feeds[message->step]);
     broker->out->sweep = true;
     return feeds_reply(broker, job, UINT64_MAX);
 }
@@ -124,7 +125,7 @@ static enum gm_status job_end_mark(struct gm_broker *broker, struct gm_broker_jo
                                    struct gm_broker_feed *last)
 {
     last->ends_job = job->touched = broker->out->sweep = true;
-    gm_broker_feed_touch(job, last);
+    gm_broker_feed_mark_changed(job, last);
     for (size_t i = job->task_count; i-- > 0;) {
         if (job->tasks[i]->id.step > last->step)
             GM_TRY(gm_broker_task_void(broker, job, job->tasks[i]));
@@ -142,17 +143,18 @@ static void segment_halt(struct gm_broker *broker, struct gm_broker_job *job)
         !gm_length_waits_too_long(broker->event->now.mono_ms - tip->waits_mono_ms, 0))
         return;
     tip->finish = true;
-    gm_broker_segment_extend(broker, job, tip);
+    gm_broker_segment_deadline_extend(broker, job, tip);
 }
 
 enum gm_status gm_broker_feed_halt(struct gm_broker *broker, const struct gm_msg_feed_halt *halt)
 {
     enum gm_status status;
-    struct gm_broker_job *job = fed_job(broker, halt->job, &status);
+    struct gm_broker_job *job = sender_feed_job_find(broker, halt->job, &status);
     if (job == NULL)
         return status;
     struct gm_broker_feed *last = gm_broker_feed_find(job, halt->step - 1);
-    if (last == NULL || halt->step != job->feed_count || !gm_broker_fed_has_answers(&last->at) ||
+    if (last == NULL || halt->step != job->feed_count ||
+        !gm_broker_fed_step_has_answers(&last->at) ||
         memcmp(halt->after, last->at.blob.bytes, GM_ROOT_BYTES) != 0)
         return gm_broker_refuse(broker, GM_STALE, "these are not the job's last answers");
     if (!halt->ends_job)
@@ -190,12 +192,12 @@ static const struct gm_broker_segment *source_segment_of(const struct gm_broker 
 {
     if (run->plan.purpose == GM_SEGMENT_REPLAY)
         return gm_broker_segment_find(broker, &run->checks);
-    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, run);
-    return dispute == NULL ? NULL : gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER);
+    struct gm_broker_segment *dispute = gm_broker_dispute_of_rerun(job, run);
+    return dispute == NULL ? NULL : gm_broker_dispute_side_run(broker, dispute, GM_BROKER_DEFENDER);
 }
 
-void gm_broker_feed_offer(struct gm_broker *broker, struct gm_broker_job *job,
-                          struct gm_broker_segment *segment)
+void gm_broker_next_feed_assign(struct gm_broker *broker, struct gm_broker_job *job,
+                                struct gm_broker_segment *segment)
 {
     const uint32_t step = gm_broker_segment_end(segment);
     if (!job->recipe.fed || segment->lease->state != GM_BROKER_LEASE_LIVE || segment->finish ||
@@ -217,7 +219,7 @@ void gm_broker_feed_offer(struct gm_broker *broker, struct gm_broker_job *job,
                    broker->config.lease_ms_min / 2) {
         return;
     }
-    gm_broker_segment_extend(broker, job, segment);
+    gm_broker_segment_deadline_extend(broker, job, segment);
 }
 
 bool gm_broker_feed_was_read(const struct gm_broker_segment *segment, const struct gm_step_fed *fed)
@@ -243,25 +245,25 @@ bool gm_broker_feed_is_overdue(const struct gm_broker *broker, const struct gm_b
 
 /* Copies a step's answers and cost to the job. A segment stores the running total of its
    operations, and the job those of each step alone. */
-static void step_record(struct gm_broker_job *job, const struct gm_broker_segment *segment,
-                        uint32_t step)
+static void step_answers_copy_to_job(struct gm_broker_job *job,
+                                     const struct gm_broker_segment *segment, uint32_t step)
 {
     struct gm_broker_feed *feed = job->feeds[step];
     feed->at = gm_broker_segment_fed(segment, step);
     feed->at.flops = gm_broker_segment_head(segment, step + 1 - segment->plan.first).last_flops;
-    gm_broker_feed_touch(job, feed);
+    gm_broker_feed_mark_changed(job, feed);
 }
 
-void gm_broker_answers_note(struct gm_broker_job *job, struct gm_broker_segment *segment,
-                            uint32_t step, const struct gm_hash *blob)
+void gm_broker_step_answers_record(struct gm_broker_job *job, struct gm_broker_segment *segment,
+                                   uint32_t step, const struct gm_hash *blob)
 {
     gm_broker_segment_answers_set(segment, step, blob);
     if (gm_broker_feed_matches_job(job, segment, step))
-        step_record(job, segment, step);
+        step_answers_copy_to_job(job, segment, step);
 }
 
-bool gm_broker_feeds_repeated(const struct gm_broker_job *job,
-                              const struct gm_broker_segment *segment)
+bool gm_broker_feeds_match_accepted(const struct gm_broker_job *job,
+                                    const struct gm_broker_segment *segment)
 {
     for (uint32_t step = segment->plan.first;
          job->recipe.fed && step < gm_broker_segment_end(segment); step++) {
@@ -272,7 +274,7 @@ bool gm_broker_feeds_repeated(const struct gm_broker_job *job,
 }
 
 /* Returns the paid operations of the steps that a recheck has yet to repeat. */
-static uint64_t repeated_flops(const struct gm_broker_job *job)
+static uint64_t recheck_remaining_flops(const struct gm_broker_job *job)
 {
     const struct gm_feed_cost *cost = &job->sizes.cost.fed;
     uint64_t flops = 0;
@@ -292,8 +294,8 @@ static uint64_t repeated_flops(const struct gm_broker_job *job)
 
 /* Only the segment's last step can differ from the recorded answers, since it ends at the first
    that does. */
-enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_job *job,
-                                     const struct gm_broker_segment *segment)
+enum gm_status gm_broker_feed_answers_accept(struct gm_broker *broker, struct gm_broker_job *job,
+                                             const struct gm_broker_segment *segment)
 {
     const uint32_t end = gm_broker_segment_end(segment);
     if (!job->recipe.fed)
@@ -301,7 +303,7 @@ enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_
     const bool replaced = answers_differ(job, segment);
     assert(end <= job->feed_count);
     for (uint32_t step = segment->plan.first; step < end; step++) {
-        step_record(job, segment, step);
+        step_answers_copy_to_job(job, segment, step);
         job->feeds[step]->adopted = true;
     }
     if (!replaced)
@@ -311,7 +313,7 @@ enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_
         broker->out, GM_LOG_WARN,
         "job %s: step %u has other answers than before, so its later feeds are dropped",
         job->recipe.name, end - 1));
-    GM_TRY(gm_broker_budget_waste(broker, job, repeated_flops(job)));
+    GM_TRY(gm_broker_discarded_work_charge(broker, job, recheck_remaining_flops(job)));
     return gm_broker_feeds_drop(broker, job, end);
 }
 

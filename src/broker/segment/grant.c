@@ -45,11 +45,11 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     segment->waits_mono_ms = broker->event->now.mono_ms;
     lease->task_name = gm_blake3(segment->encoding.data, segment->encoding.size_bytes);
     lease->inputs_root = gm_state_root(plan->state, plan->state_count);
-    gm_broker_segment_extend(broker, job, segment);
+    gm_broker_segment_deadline_extend(broker, job, segment);
     if (gm_broker_is_diloco(job) && plan->purpose == GM_SEGMENT_TRAIN)
         gm_broker_diloco_begin(broker, job, segment);
-    gm_broker_segment_touch(job, segment);
-    gm_broker_model_note(peer, job, GM_TASK_GRADIENT);
+    gm_broker_segment_mark_changed(job, segment);
+    gm_broker_cached_model_record(peer, job, GM_TASK_GRADIENT);
     gm_broker_share_charge(broker, job, lease, gm_broker_segment_flops(job, segment));
     const struct gm_broker_work work = {
         .name = &job->recipe_root, .profile = job->recipe.profile, .steps = plan->count};

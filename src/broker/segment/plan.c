@@ -44,7 +44,7 @@ static const double GROUP_TIMES = 1.5;
 static double step_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_key_public *key, uint32_t slot)
 {
-    const double rate = gm_broker_pace(broker, job, key, slot);
+    const double rate = gm_broker_slot_rate(broker, job, key, slot);
     return rate == 0 ? 0 : (double)job->sizes.cost.step_flops * 1000 / rate;
 }
 
@@ -76,15 +76,15 @@ static uint32_t segment_end_max(const struct gm_broker_job *job,
     const struct gm_broker_segment *twin = gm_broker_twin_at(job, first);
     const bool checked = !request->house && job->recipe.replicate_ppm != GM_PPM &&
                          job->segments.supply.capacity.segment_devices > 1;
-    uint32_t end =
-        gm_length_end_max(&job->recipe, first, gm_broker_loss_curve_last_step(job, first), checked);
+    uint32_t end = gm_length_segment_end_step_max(
+        &job->recipe, first, gm_broker_loss_curve_last_step(job, first), checked);
     if (twin != NULL && gm_broker_run_possible_end_step(twin) < end)
         end = gm_broker_run_possible_end_step(twin);
     if (!gm_broker_job_repeats(job))
         return end;
     for (size_t i = job->kept_count; i-- > 0 && job->kept[i]->step > first;)
         end = job->kept[i]->step < end ? job->kept[i]->step : end;
-    const uint32_t doubt_end = gm_broker_provenance_doubt_end(job, first, end);
+    const uint32_t doubt_end = gm_broker_doubtful_steps_end(job, first, end);
     return doubt_end == first || gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, first)
                ? end
                : doubt_end;
@@ -139,7 +139,7 @@ bool gm_broker_has_room_for_segment(const struct gm_broker *broker, const struct
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         unpaid += segment->plan.purpose == GM_SEGMENT_TRAIN &&
-                  gm_broker_dispute_of(job, segment) == NULL &&
+                  gm_broker_challenger_of(job, segment) == NULL &&
                   (gm_broker_unit(job)->chained || gm_broker_segment_step(segment) < job->step);
     }
     /* The limit doubles during a recheck, or the segments that wait for it would leave it no
@@ -192,15 +192,15 @@ static bool slot_may_take_segment(const struct gm_broker *broker, const struct g
         gm_key_public_equal(&request->key, &all->suspect) || (worker != NULL && worker->faults > 0);
     const bool claimed = gm_broker_divergence_claimed(job);
     if (!gm_broker_segment_fits(broker, job, request) ||
-        (claimed && !gm_broker_may_test_claim(broker, job, &request->key)))
+        (claimed && !gm_broker_may_test_nan_claim(broker, job, &request->key)))
         return false;
     if (claimed ? !gm_broker_slot_keeps_up(broker, job, request)
                 : gm_broker_disk_is_taken(broker, job, request))
         return false;
     if (request->house)
         return is_left_to_trusted(broker, job) || claimed || all->stalls >= GM_BROKER_STALLS_MAX ||
-               gm_fit_keeps_up(gm_broker_pace(broker, job, &request->key, request->slot),
-                               all->supply.capacity.segment_flops_per_s) ||
+               gm_fit_is_fast_enough(gm_broker_slot_rate(broker, job, &request->key, request->slot),
+                                     all->supply.capacity.segment_flops_per_s) ||
                broker->event->now.mono_ms - job->step_mono_ms > broker->config.segment_ms;
     return !(suspect && gm_broker_job_repeats(job) && all->supply.others > 0 &&
              broker->event->now.mono_ms - job->step_mono_ms < broker->config.segment_ms);
@@ -208,8 +208,8 @@ static bool slot_may_take_segment(const struct gm_broker *broker, const struct g
 
 /* Returns the time that the job loses if this slot has to download the base model. After repeated
    stalls it is 0, or a failing worker that has the model would keep the job. */
-static double download_loss_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
-                               const struct gm_broker_parked *request)
+static double download_delay_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                const struct gm_broker_parked *request)
 {
     if (job->segments.stalls >= GM_BROKER_STALLS_MAX ||
         gm_broker_has_model(gm_broker_peer_find(broker, &request->key), job))
@@ -247,7 +247,7 @@ static bool faster_slot_waits(const struct gm_broker *broker, const struct gm_br
                               const struct gm_key_public *key, uint32_t slot, double gain,
                               bool by_established)
 {
-    const double rate = gain * gm_broker_pace(broker, job, key, slot);
+    const double rate = gain * gm_broker_slot_rate(broker, job, key, slot);
     const double nominal = (double)gm_broker_rate_claimed(broker, key, slot, job->recipe.profile);
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const uint32_t next = tip == NULL ? job->step : tip->plan.first + gm_broker_segment_done(tip);
@@ -255,13 +255,13 @@ static bool faster_slot_waits(const struct gm_broker *broker, const struct gm_br
          job->segments.supply.capacity.segment_flops_per_s > 2 * rate && i < broker->parked_count;
          i++) {
         const struct gm_broker_parked *other = &broker->parked[i];
-        const bool measured = gm_broker_pace_known(broker, job, &other->key, other->slot);
-        if (gm_broker_pace(broker, job, &other->key, other->slot) >
+        const bool measured = gm_broker_has_measured_speed(broker, job, &other->key, other->slot);
+        if (gm_broker_slot_rate(broker, job, &other->key, other->slot) >
                 2 * (measured || rate > nominal ? rate : nominal) &&
             rate > 0 && (!by_established || gm_broker_is_established(broker, job, &other->key)) &&
             slot_may_take_segment(broker, job, other) && !keeps_stalling(job, &other->key) &&
-            !gm_broker_has_twin_at(job, other, next) &&
-            download_loss_ms(broker, job, other) <=
+            !gm_broker_requester_replays_step(job, other, next) &&
+            download_delay_ms(broker, job, other) <=
                 cached_slot_total_ms(broker, job, key, slot, next))
             return true;
     }
@@ -270,20 +270,21 @@ static bool faster_slot_waits(const struct gm_broker *broker, const struct gm_br
 
 /* Whether a faster slot should take over the job. A new key may do so only if the operator has
    admitted it, and only while the job's segments succeed. */
-static bool is_displaced(const struct gm_broker *broker, const struct gm_broker_job *job,
-                         const struct gm_broker_segment *segment, uint32_t slot)
+static bool has_faster_slot(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_broker_segment *segment, uint32_t slot)
 {
     return faster_slot_waits(broker, job, &segment->lease->key, slot,
                              gm_broker_run_speedup(broker, job, segment),
                              !broker->roster.closed || job->segments.stalls > 0);
 }
 
-static bool is_wanted_by_provider(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                  const struct gm_broker_parked *request)
+static bool prefers_provider(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_parked *request)
 {
     const double idle_rate = job->segments.supply.idle_rate;
     return request->house && idle_rate > 0 &&
-           gm_fit_keeps_up(idle_rate, gm_broker_pace(broker, job, &request->key, request->slot));
+           gm_fit_is_fast_enough(idle_rate,
+                                 gm_broker_slot_rate(broker, job, &request->key, request->slot));
 }
 
 /* Whether an idle slot that has the base model would finish the job before this one. A trusted one
@@ -295,7 +296,7 @@ static bool cached_slot_is_sooner(const struct gm_broker *broker, const struct g
     const double steps = gm_broker_loss_curve_last_step(job, job->step) - job->step;
     const double own_ms = steps * step_ms(broker, job, &request->key, request->slot);
     const double lost_ms =
-        download_loss_ms(broker, job, request) - (double)gm_broker_silence_ms(&broker->config);
+        download_delay_ms(broker, job, request) - (double)gm_broker_silence_ms(&broker->config);
     const double work = steps * (double)job->sizes.cost.step_flops * 1000;
     return lost_ms > 0 && (work < supply->trusted_holder_rate * lost_ms ||
                            work < supply->holder_rate * (lost_ms + own_ms));
@@ -310,8 +311,8 @@ static uint64_t preferred_slot_wait_ms(const struct gm_broker *broker)
 
 /* Whether this key has to wait after one of the job's segments has failed, so that more reliable
    keys go first. */
-static bool yields_after_stall(const struct gm_broker *broker, const struct gm_broker_job *job,
-                               const struct gm_key_public *key, uint64_t waited_ms)
+static bool waits_after_stall(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_key_public *key, uint64_t waited_ms)
 {
     const struct gm_broker_segmenting *all = &job->segments;
     const bool proven_there = all->stalls >= GM_BROKER_STALLS_MAX
@@ -334,7 +335,7 @@ static bool yields_after_stall(const struct gm_broker *broker, const struct gm_b
 /* Whether new keys must briefly wait for the job's next segment, since the last worker may not have
    asked again yet when its state arrives. This applies once the job has lost a segment, or
    strangers could stall it again after each one. */
-static bool shuns_new_keys(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool new_keys_must_wait(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     return !broker->roster.closed && !gm_broker_is_nobody(&job->segments.losers[0]) &&
            job->segments.stalls == 0 && job->segments.supply.proven_rate >= 0;
@@ -352,27 +353,26 @@ static bool yields_to_better_slot(const struct gm_broker *broker, const struct g
     if (request->house && is_left_to_trusted(broker, job))
         return false;
     /* A trusted worker stays free for the work that nobody else may do. */
-    if (is_wanted_by_provider(broker, job, request) &&
-        waited_ms < gm_broker_silence_ms(&broker->config))
+    if (prefers_provider(broker, job, request) && waited_ms < gm_broker_silence_ms(&broker->config))
         return true;
     /* Under --draw even, a key that serves another job stands back, or that job would have to wait
        for it. */
-    if (fresh && gm_broker_draw_skips(broker, job, &request->key))
+    if (fresh && gm_broker_lottery_skips_key(broker, job, &request->key))
         return true;
     /* Downloading a large base can take longer than the job. */
     if (waited_ms < preferred_slot_wait_ms(broker) && cached_slot_is_sooner(broker, job, request))
         return true;
-    if (stalled && yields_after_stall(broker, job, &request->key, waited_ms))
+    if (stalled && waits_after_stall(broker, job, &request->key, waited_ms))
         return true;
     const bool established = gm_broker_is_established(broker, job, &request->key);
-    const bool wary = fresh && shuns_new_keys(broker, job);
+    const bool wary = fresh && new_keys_must_wait(broker, job);
     if (wary && !established)
         return true;
     const double gain = established ? gm_broker_group_speedup(broker, job, request) : 1;
     /* A group of devices never takes a job over later, so a faster one has to get it now. */
     if (fresh && !stalled &&
         job->segments.supply.group_rate >
-            GROUP_TIMES * gain * gm_broker_pace(broker, job, &request->key, request->slot))
+            GROUP_TIMES * gain * gm_broker_slot_rate(broker, job, &request->key, request->slot))
         return true;
     /* The job runs on one slot at a time, and so only as fast as that slot. */
     return faster_slot_waits(broker, job, &request->key, request->slot, gain, stalled || wary);
@@ -384,7 +384,7 @@ static uint64_t trust_with_pending_audits(const struct gm_broker *broker,
                                           const struct gm_broker_job *job,
                                           const struct gm_key_public *key)
 {
-    uint64_t trust = gm_broker_segment_trust(broker, job, key);
+    uint64_t trust = gm_broker_verified_shard_count(broker, job, key);
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted)
@@ -404,8 +404,8 @@ static bool may_continue(const struct gm_broker *broker, const struct gm_broker_
            gm_key_public_equal(&request->key, &tip->lease->key) &&
            tip->lease->state != GM_BROKER_LEASE_LIVE && !tip->diverged &&
            !gm_broker_job_repeats(job) && end < gm_broker_loss_curve_last_step(job, end) &&
-           !is_wanted_by_provider(broker, job, request) &&
-           !is_displaced(broker, job, tip, request->slot);
+           !prefers_provider(broker, job, request) &&
+           !has_faster_slot(broker, job, tip, request->slot);
 }
 
 static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *job,
@@ -416,7 +416,7 @@ static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *jo
     if (!job_may_begin_segment(broker, job) || !gm_broker_feed_is_ready(job, tip) ||
         !slot_may_take_segment(broker, job, request) ||
         leaves_last_step(broker, job, request, first) ||
-        gm_broker_has_twin_at(job, request, first) ||
+        gm_broker_requester_replays_step(job, request, first) ||
         (tip == NULL ? yields_to_better_slot(broker, job, request)
                      : !may_continue(broker, job, tip, request)))
         return false;
@@ -484,9 +484,9 @@ static bool checking_run_offer(const struct gm_broker *broker, struct gm_broker_
     return true;
 }
 
-static bool job_offer(const struct gm_broker *broker, struct gm_broker_job *job,
-                      const struct gm_broker_parked *request, enum gm_segment_purpose purpose,
-                      struct gm_broker_segment_offer *out)
+static bool job_segment_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                              const struct gm_broker_parked *request,
+                              enum gm_segment_purpose purpose, struct gm_broker_segment_offer *out)
 {
     if (job->state != GM_JOB_RUNNING || job->broken ||
         (job->recheck.closing && purpose != GM_SEGMENT_DISPUTE))
@@ -514,7 +514,7 @@ struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *br
         for (size_t i = 0; i < jobs.count; i++) {
             struct gm_broker_job *job = jobs.at[i];
             if ((best.job == NULL || gm_broker_job_precedes(job, best.job)) &&
-                job_offer(broker, job, request, (enum gm_segment_purpose)purpose, &next))
+                job_segment_offer(broker, job, request, (enum gm_segment_purpose)purpose, &next))
                 best = next;
         }
     }
@@ -531,7 +531,7 @@ static bool has_dispute_due(const struct gm_broker *broker, const struct gm_brok
         if (run == NULL || own.at[i]->slot != lease->slot || !gm_broker_segment_delivered(run))
             continue;
         const struct gm_broker_job *job = gm_broker_job_find(broker, &own.at[i]->job);
-        struct gm_broker_segment *dispute = run->adopted ? gm_broker_dispute_of(job, run) : run;
+        struct gm_broker_segment *dispute = run->adopted ? gm_broker_challenger_of(job, run) : run;
         if (dispute != NULL && !job->broken &&
             gm_broker_dispute_side_due(broker, job, dispute, &lease->key) != GM_BROKER_NEITHER)
             return true;
@@ -541,7 +541,7 @@ static bool has_dispute_due(const struct gm_broker *broker, const struct gm_brok
 
 /* Whether the segment is behind its twin. It then runs on to where the twin stops, since that is
    paid only for steps that are compared. */
-static bool trails_twin(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
+static bool is_behind_twin(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
 {
     return segment->plan.purpose == GM_SEGMENT_TRAIN &&
            gm_broker_twin_at(job, gm_broker_segment_end(segment)) != NULL;
@@ -574,7 +574,7 @@ bool gm_broker_segment_should_end(const struct gm_broker *broker, const struct g
                                   const struct gm_broker_segment *segment)
 {
     const struct gm_broker_lease *lease = segment->lease;
-    const uint64_t longest_ms = gm_length_longest_ms(broker->config.segment_ms);
+    const uint64_t longest_ms = gm_length_segment_max_ms(broker->config.segment_ms);
     const uint64_t ran_ms =
         segment->paced_mono_ms == 0 ? 0 : broker->event->now.mono_ms - segment->paced_mono_ms;
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
@@ -583,7 +583,7 @@ bool gm_broker_segment_should_end(const struct gm_broker *broker, const struct g
         (gm_broker_is_house(broker, &lease->key) && trusted_is_needed(broker)))
         return true;
     if (job->recheck.closing)
-        return !trails_twin(job, segment);
+        return !is_behind_twin(job, segment);
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
         return ran_ms > gm_broker_replay_ms_max(broker, job, segment);
     if (!gm_broker_unit(job)->divisible)
@@ -594,5 +594,5 @@ bool gm_broker_segment_should_end(const struct gm_broker *broker, const struct g
             job->segments.supply.capacity.segment_devices > 1 && job->workers.size_bytes == 0) ||
            has_dispute_due(broker, lease) || ran_ms > longest_ms + longest_ms / 2 ||
            gm_broker_job_wanted_step(job) != job->step ||
-           is_displaced(broker, job, segment, lease->slot);
+           has_faster_slot(broker, job, segment, lease->slot);
 }

@@ -18,21 +18,23 @@
 
 /* ---- nonces ---- */
 
-void gm_broker_nonce(const struct gm_broker *broker, const struct gm_broker_segment *segment,
-                     uint32_t count, uint8_t out[static GM_TOKEN_NONCE_BYTES])
+void gm_broker_step_nonce_derive(const struct gm_broker *broker,
+                                 const struct gm_broker_segment *segment, uint32_t count,
+                                 uint8_t out[static GM_TOKEN_NONCE_BYTES])
 {
     gm_audit_nonce(out, broker->config.key, segment->lease->id.bytes, segment->lease->nonce);
     gm_segment_nonce_back(out, segment->plan.count - count);
 }
 
-const struct gm_hash *gm_broker_nonces(struct gm_broker *broker,
-                                       const struct gm_broker_segment *segment, uint32_t step)
+const struct gm_hash *gm_broker_remaining_step_nonces(struct gm_broker *broker,
+                                                      const struct gm_broker_segment *segment,
+                                                      uint32_t step)
 {
     const uint32_t count = segment->plan.first + segment->plan.count - step;
     struct gm_hash *nonces = gm_broker_out_room(broker->out, (count + 1) * sizeof *nonces);
     if (nonces == NULL || count == 0)
         return nonces;
-    gm_broker_nonce(broker, segment, segment->plan.count, nonces[count - 1].bytes);
+    gm_broker_step_nonce_derive(broker, segment, segment->plan.count, nonces[count - 1].bytes);
     for (uint32_t i = count - 1; i > 0; i--)
         nonces[i - 1] = gm_audit_commitment(nonces[i].bytes);
     return nonces;
@@ -71,8 +73,8 @@ static enum gm_status buffer_move_to_text(struct gm_buf *bytes, struct gm_broker
 }
 
 /* Numbers and stores a query about the segment's last committed step. */
-static enum gm_status query_set(struct gm_broker_segment *segment, struct gm_query *query,
-                                struct gm_broker_query *out)
+static enum gm_status query_number_and_store(struct gm_broker_segment *segment,
+                                             struct gm_query *query, struct gm_broker_query *out)
 {
     struct gm_buf bytes;
     out->number = query->number = (uint32_t)segment->asked++;
@@ -84,18 +86,19 @@ static enum gm_status query_set(struct gm_broker_segment *segment, struct gm_que
     return buffer_move_to_text(&bytes, &out->query);
 }
 
-static enum gm_status audit_fill(struct gm_broker *broker, const struct gm_broker_job *job,
-                                 const struct gm_broker_segment *segment,
-                                 const struct gm_step_commit *commit,
-                                 const uint8_t nonce[static GM_TOKEN_NONCE_BYTES],
-                                 struct gm_query *query)
+static enum gm_status audit_challenges_add(struct gm_broker *broker,
+                                           const struct gm_broker_job *job,
+                                           const struct gm_broker_segment *segment,
+                                           const struct gm_step_commit *commit,
+                                           const uint8_t nonce[static GM_TOKEN_NONCE_BYTES],
+                                           struct gm_query *query)
 {
     const struct gm_recipe *recipe = gm_broker_segment_recipe(job);
     const uint32_t step = gm_broker_segment_end(segment) - 1;
     const struct gm_segment_head head =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
-    const struct gm_segment_draw draw =
-        gm_segment_draw(&segment->plan, recipe, job->sizes.cost, &commit->fed.feed, &head, nonce);
+    const struct gm_segment_draw draw = gm_segment_audited_tasks_draw(
+        &segment->plan, recipe, job->sizes.cost, &commit->fed.feed, &head, nonce);
     const struct gm_recipe own = gm_feed_recipe(recipe, &commit->fed.feed);
     for (uint32_t i = 0; i < draw.count; i++) {
         const enum gm_task_kind kind = gm_segment_task(&own, step, draw.tasks[i]).kind;
@@ -126,24 +129,24 @@ enum gm_status gm_broker_step_audit(struct gm_broker *broker, const struct gm_br
                                     const uint8_t nonce[static GM_TOKEN_NONCE_BYTES])
 {
     struct gm_query query = {.kind = GM_QUERY_AUDIT};
-    GM_TRY(audit_fill(broker, job, segment, commit, nonce, &query));
+    GM_TRY(audit_challenges_add(broker, job, segment, commit, nonce, &query));
     if (query.challenge_count == 0)
         return GM_OK;
     GM_TRY(gm_broker_step_query_add(segment, commit));
-    return query_set(segment, &query, &segment->queries[segment->query_count - 1]);
+    return query_number_and_store(segment, &query, &segment->queries[segment->query_count - 1]);
 }
 
-enum gm_status gm_broker_answers_query(struct gm_broker_segment *segment,
-                                       const struct gm_step_commit *commit)
+enum gm_status gm_broker_answers_query_add(struct gm_broker_segment *segment,
+                                           const struct gm_step_commit *commit)
 {
     GM_TRY(gm_broker_step_query_add(segment, commit));
-    return query_set(segment, &(struct gm_query){.kind = GM_QUERY_ANSWERS},
-                     &segment->queries[segment->query_count - 1]);
+    return query_number_and_store(segment, &(struct gm_query){.kind = GM_QUERY_ANSWERS},
+                                  &segment->queries[segment->query_count - 1]);
 }
 
-enum gm_status gm_broker_dispute_query(struct gm_broker *broker, struct gm_broker_job *job,
-                                       struct gm_broker_segment *side,
-                                       const struct gm_broker_segment *dispute)
+enum gm_status gm_broker_dispute_query_issue(struct gm_broker *broker, struct gm_broker_job *job,
+                                             struct gm_broker_segment *side,
+                                             const struct gm_broker_segment *dispute)
 {
     const enum gm_query_kind kind = (enum gm_query_kind)dispute->dispute.phase;
     const struct gm_query_place place = dispute->dispute.place;
@@ -159,11 +162,11 @@ enum gm_status gm_broker_dispute_query(struct gm_broker *broker, struct gm_broke
     struct gm_step_commit commit;
     GM_TRY(gm_step_commit_decode_next(gm_broker_segment_recipe(job),
                                       gm_broker_segment_end(side) - 1, &bytes, &commit, NULL));
-    gm_broker_nonce(broker, side, side->plan.count, token.nonce);
+    gm_broker_step_nonce_derive(broker, side, side->plan.count, token.nonce);
     if (kind == GM_QUERY_TILE)
         GM_TRY(challenge_add(broker, side->lease, &commit, place.task, token, &query));
-    GM_TRY(query_set(side, &query, side->queries));
-    gm_broker_segment_extend(broker, job, side);
+    GM_TRY(query_number_and_store(side, &query, side->queries));
+    gm_broker_segment_deadline_extend(broker, job, side);
     broker->out->sweep = true;
     return GM_OK;
 }
@@ -191,9 +194,10 @@ static enum gm_status check_issue(struct gm_broker *broker, const struct gm_brok
     struct gm_broker_check check = {.recipe = job->recipe_root};
     struct gm_broker_segment *second = NULL;
     if (kind == GM_QUERY_TRACE || kind == GM_QUERY_CHUNKS) {
-        const struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, segment);
-        second =
-            dispute == NULL ? NULL : gm_broker_dispute_answer(job, dispute, GM_BROKER_CHALLENGER);
+        const struct gm_broker_segment *dispute = gm_broker_dispute_of_rerun(job, segment);
+        second = dispute == NULL
+                     ? NULL
+                     : gm_broker_dispute_answered_rerun(job, dispute, GM_BROKER_CHALLENGER);
         if (segment->side != GM_BROKER_DEFENDER || second == NULL)
             return GM_OK;
     }
@@ -206,8 +210,9 @@ static enum gm_status check_issue(struct gm_broker *broker, const struct gm_brok
 
 /* Adds the job's running checks to *under_way or, with `issue`, starts the waiting ones and counts
    those. */
-static enum gm_status checks_walk(struct gm_broker *broker, const struct gm_broker_job *job,
-                                  bool issue, uint32_t *under_way)
+static enum gm_status checks_count_or_start(struct gm_broker *broker,
+                                            const struct gm_broker_job *job, bool issue,
+                                            uint32_t *under_way)
 {
     for (size_t i = 0; i < job->segments.count && !job->broken; i++) {
         struct gm_broker_segment *segment = job->segments.at[i];
@@ -227,7 +232,7 @@ enum gm_status gm_broker_evidence_checks_issue(struct gm_broker *broker, uint32_
 {
     for (int issue = 0; issue <= 1; issue++) {
         for (size_t i = 0; i < broker->index.active_count; i++)
-            GM_TRY(checks_walk(broker, broker->index.active[i], issue, under_way));
+            GM_TRY(checks_count_or_start(broker, broker->index.active[i], issue, under_way));
     }
     return GM_OK;
 }
@@ -242,7 +247,7 @@ static enum gm_status fraud_proof_ban(struct gm_broker *broker, struct gm_broker
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
     if (worker->banned)
         return GM_OK;
-    gm_broker_stall_note(job, &lease->key);
+    gm_broker_job_stall_record(job, &lease->key);
     GM_TRY(gm_broker_out_proof(broker->out, lease->id.bytes, checked->proof));
     GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_REJECTED));
     (void)snprintf(why, sizeof why, "job %.128s, %s: an audit proved it wrong: %.280s",
@@ -253,10 +258,10 @@ static enum gm_status fraud_proof_ban(struct gm_broker *broker, struct gm_broker
 
 /* Handles an audit that gave no fraud proof. If the broker could not check it, or found mostly
    zeros, which take no work, a second key replays the segment. */
-static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_job *job,
-                                    struct gm_broker_segment *segment,
-                                    struct gm_broker_query *query,
-                                    const struct gm_broker_checked *checked)
+static enum gm_status audit_verdict_apply(struct gm_broker *broker, struct gm_broker_job *job,
+                                          struct gm_broker_segment *segment,
+                                          struct gm_broker_query *query,
+                                          const struct gm_broker_checked *checked)
 {
     if (checked->outcome == GM_BROKER_OUTCOME_UNANSWERED) {
         query->state = GM_BROKER_QUERY_ASKED;
@@ -284,14 +289,14 @@ static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_j
 }
 
 /* A segment whose answers cannot be read is of no use to the buyer, whoever is at fault. */
-static enum gm_status answers_checked(struct gm_broker *broker, struct gm_broker_job *job,
-                                      struct gm_broker_segment *segment,
-                                      struct gm_broker_query *query,
-                                      const struct gm_broker_checked *checked)
+static enum gm_status answers_verdict_apply(struct gm_broker *broker, struct gm_broker_job *job,
+                                            struct gm_broker_segment *segment,
+                                            struct gm_broker_query *query,
+                                            const struct gm_broker_checked *checked)
 {
     if (checked->outcome != GM_BROKER_OUTCOME_RIGHT)
         return gm_broker_segment_fail(broker, segment, GM_BROKER_BLAME_OPEN, checked->text);
-    gm_broker_answers_note(job, segment, gm_broker_query_read(query).step, &query->evidence);
+    gm_broker_step_answers_record(job, segment, gm_broker_query_read(query).step, &query->evidence);
     gm_broker_query_remove(segment, query);
     return GM_OK;
 }
@@ -308,10 +313,10 @@ enum gm_status gm_broker_evidence_checked(struct gm_broker *broker, struct gm_br
         segment == NULL ? NULL : gm_broker_query_find(segment, checked->query);
     if (query == NULL || query->state != GM_BROKER_QUERY_ARRIVED)
         return GM_OK;
-    gm_broker_segment_touch(job, segment);
+    gm_broker_segment_mark_changed(job, segment);
     if (gm_broker_query_read(query).kind == GM_QUERY_ANSWERS)
-        return answers_checked(broker, job, segment, query, checked);
+        return answers_verdict_apply(broker, job, segment, query, checked);
     return segment->plan.purpose == GM_SEGMENT_DISPUTE
-               ? gm_broker_dispute_checked(broker, job, segment, checked)
-               : audit_checked(broker, job, segment, query, checked);
+               ? gm_broker_dispute_verdict_apply(broker, job, segment, checked)
+               : audit_verdict_apply(broker, job, segment, query, checked);
 }

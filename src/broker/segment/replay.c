@@ -31,7 +31,8 @@ static enum gm_status steps_before_zeros_recheck(struct gm_broker *broker,
     if (job->segments.zeros_step >= end)
         return GM_OK;
     uint32_t step = (uint32_t)job->segments.zeros_step, count = 0;
-    for (; (step = gm_broker_provenance_find(job, GM_BROKER_STEPS_UNVERIFIED, step, first)) < first;
+    for (; (step = gm_broker_provenance_first_step(job, GM_BROKER_STEPS_UNVERIFIED, step, first)) <
+           first;
          step++, count++)
         GM_TRY(gm_broker_provenance_doubt(job, step, false));
     job->segments.zeros_step = end;
@@ -137,8 +138,8 @@ static enum gm_status segment_confirm(struct gm_broker *broker, struct gm_broker
                        gm_broker_unit(job)->chained && !job->recheck.closing;
     assert(!gm_key_public_equal(&segment->lease->key, &second->lease->key));
     segment->second = zeros ? GM_BROKER_SECOND_ZEROS : GM_BROKER_SECOND_NONE;
-    gm_broker_segment_touch(job, segment);
-    gm_broker_strike(job, &second->lease->key, 0);
+    gm_broker_segment_mark_changed(job, segment);
+    gm_broker_strikes_add_or_clear(job, &second->lease->key, 0);
     GM_TRY(gm_broker_lost_disputes_judge(broker, segment));
     if (!gm_broker_unit(job)->chained && gm_broker_segment_is_in_weights(job, segment) &&
         segment->lease->task.kind == GM_TASK_GRADIENT)
@@ -156,7 +157,7 @@ static enum gm_status runs_compare(struct gm_broker *broker, struct gm_broker_jo
     const uint32_t unmatched = second->plan.first + second->matched;
     if (segment->plan.first <= unmatched && unmatched < overlap.end) {
         second->matched = overlap.end - second->plan.first;
-        gm_broker_segment_touch(job, second);
+        gm_broker_segment_mark_changed(job, second);
         *changed = true;
     }
     if (segment->second == GM_BROKER_SECOND_NONE || segment->second == GM_BROKER_SECOND_ZEROS ||
@@ -171,9 +172,10 @@ static enum gm_status runs_compare(struct gm_broker *broker, struct gm_broker_jo
 }
 
 /* Whether a twin has steps that no segment has matched yet, and that the job may still compute. */
-static bool awaits_match(const struct gm_broker_job *job, const struct gm_broker_segment *second)
+static bool awaits_step_comparison(const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *second)
 {
-    if (!gm_broker_is_twin(job, second) || job->recheck.closing ||
+    if (!gm_broker_is_parallel_replay(job, second) || job->recheck.closing ||
         second->matched == gm_broker_segment_done(second))
         return false;
     return gm_broker_job_repeats(job) || gm_broker_job_wanted_step(job) != job->step ||
@@ -203,9 +205,9 @@ static bool can_be_continued(const struct gm_broker *broker, const struct gm_bro
 /* Settles a second run that ended early. A drawn key that is paid for part of a segment is not
    offered all of it again, as it would compute only the rest. A job's fixed second key cannot be
    passed over, so its part is paid only if the next run can begin from its state. */
-static enum gm_status short_run_close(struct gm_broker *broker, struct gm_broker_job *job,
-                                      struct gm_broker_segment *second,
-                                      struct gm_broker_segment *segment)
+static enum gm_status incomplete_replay_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                               struct gm_broker_segment *second,
+                                               struct gm_broker_segment *segment)
 {
     const bool due = gm_broker_second_run_mandatory(segment);
     const bool unpaid = due && !second->finish;
@@ -213,12 +215,13 @@ static enum gm_status short_run_close(struct gm_broker *broker, struct gm_broker
        vanish could get it replaced. */
     const bool blameless = due && second->contradicted;
     if (!gm_broker_is_house(broker, &second->lease->key) && !blameless)
-        gm_broker_strike(job, &second->lease->key, unpaid ? 1 : GM_BROKER_STRIKES_MAX);
+        gm_broker_strikes_add_or_clear(job, &second->lease->key,
+                                       unpaid ? 1 : GM_BROKER_STRIKES_MAX);
     if (!due)
         segment->quitter = second->lease->key;
     if (unpaid && can_be_continued(broker, job, second, segment)) {
         segment->handed_count = gm_broker_segment_end(second) - segment->plan.first;
-        gm_broker_segment_touch(job, segment);
+        gm_broker_segment_mark_changed(job, segment);
         GM_TRY(gm_broker_text_set(&segment->handed_roots, gm_broker_text_view(&second->roots)));
         return gm_broker_segment_pay(broker, job, second);
     }
@@ -233,7 +236,7 @@ enum gm_status gm_broker_second_run_settle(struct gm_broker *broker, struct gm_b
     bool awaited = false;
     for (size_t i = 0; i < job->segments.count && !*changed; i++) {
         struct gm_broker_segment *segment = job->segments.at[i];
-        const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
+        const struct gm_broker_overlap overlap = gm_broker_runs_compare(segment, second);
         awaited |= overlap.exists && !segment->adopted;
         if (!overlap.exists || !segment->adopted)
             continue;
@@ -246,15 +249,15 @@ enum gm_status gm_broker_second_run_settle(struct gm_broker *broker, struct gm_b
         return GM_OK;
     if (gm_broker_is_challenger(second))
         return gm_broker_dispute_settle(broker, job, second, changed);
-    *changed =
-        second->is_claim ? !nan_claim_is_open(job, second) : !awaited && !awaits_match(job, second);
+    *changed = second->is_claim ? !nan_claim_is_open(job, second)
+                                : !awaited && !awaits_step_comparison(job, second);
     if (!*changed)
         return GM_OK;
     if (second->is_claim)
         return gm_broker_nan_claim_close(broker, job, second);
     const bool cut = gm_broker_segment_done(second) < second->plan.count;
     return cut && unconfirmed != NULL && !second->demoted && !job->recheck.closing
-               ? short_run_close(broker, job, second, unconfirmed)
+               ? incomplete_replay_settle(broker, job, second, unconfirmed)
                : gm_broker_second_run_close(broker, job, second);
 }
 
@@ -265,7 +268,7 @@ static bool may_be_contradicted(const struct gm_broker_job *job,
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *second = job->segments.at[i];
-        if (!gm_broker_segment_delivered(second) && gm_broker_overlap(segment, second).exists)
+        if (!gm_broker_segment_delivered(second) && gm_broker_runs_compare(segment, second).exists)
             return true;
     }
     return false;
@@ -301,10 +304,10 @@ static bool is_paid_early(const struct gm_broker_job *job, const struct gm_broke
            !gm_broker_run_contradicted(job, segment);
 }
 
-enum gm_status gm_broker_adopted_settle(struct gm_broker *broker, struct gm_broker_job *job,
-                                        struct gm_broker_segment *segment, bool *changed)
+enum gm_status gm_broker_adopted_segment_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                                struct gm_broker_segment *segment, bool *changed)
 {
-    if (gm_broker_dispute_of(job, segment) != NULL)
+    if (gm_broker_challenger_of(job, segment) != NULL)
         return GM_OK;
     if (is_paid_early(job, segment))
         GM_TRY(gm_broker_lease_settle(broker, segment->lease, GM_SETTLE_SEGMENT));

@@ -10,8 +10,8 @@
 enum gm_status gm_broker_second_run_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                            struct gm_broker_segment *second,
                                            bool *changed) GM_MUST_USE;
-enum gm_status gm_broker_adopted_settle(struct gm_broker *broker, struct gm_broker_job *job,
-                                        struct gm_broker_segment *segment,
-                                        bool *changed) GM_MUST_USE;
+enum gm_status gm_broker_adopted_segment_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                                struct gm_broker_segment *segment,
+                                                bool *changed) GM_MUST_USE;
 
 #endif

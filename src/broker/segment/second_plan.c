@@ -31,10 +31,11 @@ static bool trusted_keeps_up(const struct gm_broker *broker, const struct gm_bro
                              const struct gm_broker_segment *segment,
                              const struct gm_broker_parked *request)
 {
-    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
+    const double rate = gm_broker_slot_rate(broker, job, &request->key, request->slot);
     const double first_rate =
-        gm_broker_pace(broker, job, &segment->lease->key, segment->lease->slot);
-    return gm_broker_unit(job)->chained ? gm_fit_keeps_up(rate, first_rate) : rate >= first_rate;
+        gm_broker_slot_rate(broker, job, &segment->lease->key, segment->lease->slot);
+    return gm_broker_unit(job)->chained ? gm_fit_is_fast_enough(rate, first_rate)
+                                        : rate >= first_rate;
 }
 
 static bool may_check(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -46,7 +47,7 @@ static bool may_check(const struct gm_broker *broker, const struct gm_broker_job
         !gm_broker_segment_fits(broker, job, request) ||
         !gm_broker_slot_keeps_up(broker, job, request))
         return false;
-    const struct gm_broker_segment *dispute = gm_broker_dispute_of(job, segment);
+    const struct gm_broker_segment *dispute = gm_broker_challenger_of(job, segment);
     /* While one key disputes the segment, a new key's replay could only run up the bill. */
     if (!request->house)
         return gm_broker_key_can_run(broker, job, &request->key) &&
@@ -64,7 +65,7 @@ static bool may_check(const struct gm_broker *broker, const struct gm_broker_job
     return trusted_keeps_up(broker, job, segment, request) ||
            ((waited || nobody_else) &&
             gm_broker_replay_fits(broker, job, segment,
-                                  gm_broker_pace(broker, job, &request->key, request->slot)));
+                                  gm_broker_slot_rate(broker, job, &request->key, request->slot)));
 }
 
 /* Whether the slot leaves this second run to an idle trusted worker, whose result is stronger
@@ -88,7 +89,7 @@ static bool is_confirmed_soon(const struct gm_broker *broker, const struct gm_br
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *second = job->segments.at[i];
-        const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
+        const struct gm_broker_overlap overlap = gm_broker_runs_compare(segment, second);
         if (overlap.exists && !overlap.differs && second->lease->state != GM_BROKER_LEASE_LIVE &&
             gm_broker_may_confirm(broker, job, segment, second))
             return true;
@@ -158,16 +159,17 @@ uint64_t gm_broker_replay_ms_max(const struct gm_broker *broker, const struct gm
                                  const struct gm_broker_segment *second)
 {
     const struct gm_broker_segment *first = gm_broker_segment_find(broker, &second->checks);
-    const uint64_t longest_ms = gm_length_longest_ms(broker->config.segment_ms);
+    const uint64_t longest_ms = gm_length_segment_max_ms(broker->config.segment_ms);
     const double rate =
-        first != NULL ? gm_broker_pace(broker, job, &first->lease->key, first->lease->slot) : 0;
+        first != NULL ? gm_broker_slot_rate(broker, job, &first->lease->key, first->lease->slot)
+                      : 0;
     const double alone_ms =
         rate > 0 ? (double)gm_broker_segment_flops(job, second) * 1000 / rate : 0;
     const uint32_t devices =
         gm_group_devices_needed(gm_broker_segment_recipe(job)->shard_count, GM_SLOTS_MAX);
     const double times = fmin(
         fmax(gm_broker_run_speedup(broker, job, first), alone_ms / (double)longest_ms), devices);
-    return (uint64_t)(2 * times * (double)gm_fit_replay_ms(broker->config.segment_ms)) +
+    return (uint64_t)(2 * times * (double)gm_fit_replay_time_max_ms(broker->config.segment_ms)) +
            broker->config.lease_ms_min;
 }
 
@@ -185,7 +187,7 @@ bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job 
     if (side == GM_BROKER_NEITHER || !gm_broker_segment_fits(broker, job, &unpaid))
         return false;
     const struct gm_broker_segment *segment =
-        gm_broker_dispute_run(broker, run, GM_BROKER_DEFENDER);
+        gm_broker_dispute_side_run(broker, run, GM_BROKER_DEFENDER);
     const struct gm_broker_segment *own = side == GM_BROKER_DEFENDER ? segment : run;
     if (request->slot != own->lease->slot && !gm_broker_slot_keeps_up(broker, job, request))
         return false;
@@ -198,7 +200,7 @@ bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job 
                      ? own->lease->price
                      : gm_broker_segment_price(broker, job)};
     out->plan.purpose = GM_SEGMENT_DISPUTE;
-    out->plan.count = gm_broker_overlap(segment, run).end + 1 - out->plan.first;
+    out->plan.count = gm_broker_runs_compare(segment, run).end + 1 - out->plan.first;
     /* A rerun is traced if its side's run was, since the runs may differ only in a trace, and it
        has to give the same hash chain again. */
     out->plan.untraced = own->plan.untraced && gm_broker_slot_can_run_untraced(broker, request);

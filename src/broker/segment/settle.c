@@ -59,8 +59,9 @@ static enum gm_status results_keep(struct gm_broker *broker, struct gm_broker_jo
     return GM_OK;
 }
 
-static enum gm_status provenance_note(const struct gm_broker *broker, struct gm_broker_job *job,
-                                      const struct gm_broker_segment *segment)
+static enum gm_status step_provenance_record(const struct gm_broker *broker,
+                                             struct gm_broker_job *job,
+                                             const struct gm_broker_segment *segment)
 {
     for (uint32_t count = 1; count <= gm_broker_segment_done(segment); count++) {
         const uint32_t step = segment->plan.first + count - 1;
@@ -80,7 +81,7 @@ static bool is_contradicted(const struct gm_broker_job *job,
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         if (gm_broker_is_challenger(job->segments.at[i]) &&
-            gm_broker_overlap(segment, job->segments.at[i]).differs)
+            gm_broker_runs_compare(segment, job->segments.at[i]).differs)
             return true;
     }
     return false;
@@ -88,14 +89,14 @@ static bool is_contradicted(const struct gm_broker_job *job,
 
 /* Whether the segment recomputes disputed steps that the buyer has paid to clear, which one
    untrusted key alone cannot do. */
-static bool repeats_disputed(const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment)
+static bool recomputes_disputed_steps(const struct gm_broker_job *job,
+                                      const struct gm_broker_segment *segment)
 {
     for (size_t i = 0; job->recheck.choice == GM_RECHECK_PAY && i < job->segments.count; i++) {
         const struct gm_broker_segment *other = job->segments.at[i];
         if (other->plan.first < gm_broker_segment_end(segment) &&
             segment->plan.first < gm_broker_segment_end(other) &&
-            gm_broker_taints_weights(job, other))
+            gm_broker_run_has_disputed_steps(job, other))
             return true;
     }
     return false;
@@ -132,15 +133,16 @@ static void verification_record(struct gm_broker *broker, struct gm_broker_job *
        run on a single machine, where waiting for a second worker would stall it. */
     segment->owed |= lot < owed_ppm && job->budget.priced;
     if (segment->second == GM_BROKER_SECOND_NONE &&
-        (replayed || is_contradicted(job, segment) || repeats_disputed(job, segment) ||
-         gm_broker_lost_dispute_awaits(broker, segment) ||
+        (replayed || is_contradicted(job, segment) || recomputes_disputed_steps(job, segment) ||
+         gm_broker_decides_lost_dispute(broker, segment) ||
          lot < owed_ppm + gm_u64_max(job->recipe.replay_ppm + job->recipe.replicate_ppm,
                                      gm_broker_tokens_replay_ppm(job, segment))))
         segment->second = GM_BROKER_SECOND_DRAWN;
 }
 
-static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job *job,
-                                  struct gm_broker_segment *segment)
+static enum gm_status segment_steps_apply_to_job(struct gm_broker *broker,
+                                                 struct gm_broker_job *job,
+                                                 struct gm_broker_segment *segment)
 {
     assert(segment->plan.first == job->step);
     assert(segment->roots.size_bytes == (size_t)job->recipe.state_count * GM_HASH_SIZE);
@@ -149,7 +151,7 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
     const bool repeated = gm_broker_job_repeats(job), refutes = gm_broker_divergence_claimed(job);
     const bool changed = !repeated || !gm_broker_provenance_gave(job, end - 1, &head.state) ||
-                         !gm_broker_feeds_repeated(job, segment);
+                         !gm_broker_feeds_match_accepted(job, segment);
     const bool contradicts =
         repeated && changed && !gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step);
     gm_broker_claim_forget(job);
@@ -161,16 +163,16 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
     GM_TRY(job->recipe.fed ? GM_OK : results_keep(broker, job, segment));
     GM_TRY(
         gm_broker_job_leap(broker, job, end, (const struct gm_hash *)segment->roots.data, changed));
-    GM_TRY(gm_broker_feeds_adopt(broker, job, segment));
-    GM_TRY(provenance_note(broker, job, segment));
+    GM_TRY(gm_broker_feed_answers_accept(broker, job, segment));
+    GM_TRY(step_provenance_record(broker, job, segment));
     verification_record(broker, job, segment, changed,
-                        contradicts || refutes || gm_length_evaluation_decides(&job->recipe, end));
+                        contradicts || refutes || gm_length_step_may_be_best(&job->recipe, end));
     /* Tasks are added again, since the job's last doubtful steps may have been cleared only now. */
     return gm_broker_job_fill(job);
 }
 
-static void adopted_note(struct gm_broker *broker, struct gm_broker_job *job,
-                         struct gm_broker_segment *segment)
+static void segment_mark_adopted(struct gm_broker *broker, struct gm_broker_job *job,
+                                 struct gm_broker_segment *segment)
 {
     assert(!segment->adopted && segment->plan.purpose == GM_SEGMENT_TRAIN);
     assert(gm_broker_segment_delivered(segment));
@@ -182,20 +184,20 @@ static void adopted_note(struct gm_broker *broker, struct gm_broker_job *job,
         /* Resetting this timestamp makes the broker draw a checker now. */
         job->segments.supply.mono_ms = 0;
     segment->waits_mono_ms = job->segments.progress_mono_ms = broker->event->now.mono_ms;
-    gm_broker_segment_touch(job, segment);
+    gm_broker_segment_mark_changed(job, segment);
 }
 
 static enum gm_status diloco_run_adopt(struct gm_broker *broker, struct gm_broker_job *job,
                                        struct gm_broker_segment *segment)
 {
     if (gm_broker_segment_done(segment) < segment->plan.count)
-        return gm_broker_diloco_unfinished(broker, job, segment);
+        return gm_broker_diloco_partial_run_close(broker, job, segment);
     const bool counts = segment->lease->task.kind == GM_TASK_GRADIENT &&
                         (!gm_broker_job_repeats(job) ||
                          gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step));
     const struct gm_task_id task = segment->lease->task;
     const bool decides =
-        task.kind == GM_TASK_EVALUATE && gm_length_evaluation_decides(&job->recipe, task.step);
+        task.kind == GM_TASK_EVALUATE && gm_length_step_may_be_best(&job->recipe, task.step);
     const bool refutes =
         gm_broker_divergence_claimed(job) && job->segments.claimed_step == segment->plan.first;
     if (refutes)
@@ -203,20 +205,20 @@ static enum gm_status diloco_run_adopt(struct gm_broker *broker, struct gm_broke
     verification_record(broker, job, segment, counts,
                         decides || refutes ||
                             gm_key_public_equal(&segment->lease->key, &job->segments.suspect));
-    adopted_note(broker, job, segment);
-    return gm_broker_diloco_adopt(broker, job, segment);
+    segment_mark_adopted(broker, job, segment);
+    return gm_broker_diloco_result_accept(broker, job, segment);
 }
 
 static enum gm_status segment_adopt(struct gm_broker *broker, struct gm_broker_job *job,
                                     struct gm_broker_segment *segment)
 {
     if (gm_broker_segment_done(segment) > 0)
-        GM_TRY(steps_adopt(broker, job, segment));
+        GM_TRY(segment_steps_apply_to_job(broker, job, segment));
     else
         segment->second = GM_BROKER_SECOND_NONE;
     if (segment->diverged)
         GM_TRY(gm_broker_nan_claim_note(broker, job, segment));
-    adopted_note(broker, job, segment);
+    segment_mark_adopted(broker, job, segment);
     gm_broker_text_fini(&segment->roots);
     gm_broker_text_fini(&segment->results);
     return gm_broker_unfed_steps_cut(broker, job);
@@ -257,7 +259,7 @@ enum gm_status gm_broker_segments_settle(struct gm_broker *broker, struct gm_bro
         if (i < count)
             GM_TRY(segment_settle(broker, job, segment, &changed));
         else if (segment->adopted)
-            GM_TRY(gm_broker_adopted_settle(broker, job, segment, &changed));
+            GM_TRY(gm_broker_adopted_segment_settle(broker, job, segment, &changed));
         i = changed ? 0 : i + 1;
     }
     return job->recheck.closing ? GM_OK : gm_broker_divergence_settle(broker, job);
@@ -281,7 +283,7 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
     job->touched |= all->count > 0 || gm_broker_divergence_claimed(job);
     for (size_t i = 0; i < all->count; i++) {
         struct gm_broker_segment *segment = all->at[i];
-        if (gm_broker_diloco_loser_stalls(broker, segment))
+        if (gm_broker_diloco_replay_is_stalled(broker, segment))
             return gm_broker_segment_void_blamed(broker, segment,
                                                  "it came second, and stands still");
         if (gm_broker_segment_late(broker, job, segment))
@@ -295,7 +297,7 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
             continue;
         segment->finish = true;
         segment->contradicted |= gm_broker_run_contradicted(job, segment);
-        gm_broker_segment_extend(broker, job, segment);
+        gm_broker_segment_deadline_extend(broker, job, segment);
     }
     return GM_OK;
 }

@@ -62,10 +62,10 @@ static enum gm_status job_find(struct gm_broker_check_thread *thread, const stru
 
 /* ---- the check ---- */
 
-static enum gm_status side_load(struct gm_broker_check_thread *thread,
-                                const struct gm_broker_side *side, struct gm_evidence_case *out,
-                                struct gm_recipe *step, struct gm_buf *evidence,
-                                struct gm_error *err)
+static enum gm_status worker_evidence_load(struct gm_broker_check_thread *thread,
+                                           const struct gm_broker_side *side,
+                                           struct gm_evidence_case *out, struct gm_recipe *step,
+                                           struct gm_buf *evidence, struct gm_error *err)
 {
     struct gm_bytes query = side->query, commit = side->commit;
     out->worker = side->key;
@@ -98,10 +98,10 @@ static enum gm_status evidence_check(struct gm_broker_check_thread *thread,
     return GM_OK;
 }
 
-static enum gm_status sides_check(struct gm_broker_check_thread *thread,
-                                  const struct gm_broker_check *check,
-                                  struct gm_buf evidence[static 2], struct gm_broker_finding *out,
-                                  struct gm_error *err)
+static enum gm_status evidence_check_or_compare(struct gm_broker_check_thread *thread,
+                                                const struct gm_broker_check *check,
+                                                struct gm_buf evidence[static 2],
+                                                struct gm_broker_finding *out, struct gm_error *err)
 {
     const struct gm_recipe recipe = gm_diloco_inner(&thread->recipe);
     const struct gm_recipe_programs programs = gm_diloco_inner_programs(&thread->programs);
@@ -109,7 +109,8 @@ static enum gm_status sides_check(struct gm_broker_check_thread *thread,
                                         {.recipe = &recipe, .programs = &programs}};
     struct gm_recipe steps[2];
     for (uint32_t i = 0; i < check->side_count; i++)
-        GM_TRY(side_load(thread, &check->sides[i], &cases[i], &steps[i], &evidence[i], err));
+        GM_TRY(worker_evidence_load(thread, &check->sides[i], &cases[i], &steps[i], &evidence[i],
+                                    err));
     const struct gm_bytes bytes[2] = {gm_buf_view(&evidence[0]), gm_buf_view(&evidence[1])};
     if (check->side_count == 1)
         return evidence_check(thread, &cases[0], bytes[0], out, err);
@@ -127,7 +128,7 @@ enum gm_status gm_broker_checker_segment(struct gm_broker_check_thread *thread,
     GM_TRY(gm_query_decode_next(&bytes, &query, err));
     out->checked.query = query.number;
     GM_TRY(job_find(thread, &check->recipe, err));
-    const enum gm_status status = sides_check(thread, check, evidence, out, err);
+    const enum gm_status status = evidence_check_or_compare(thread, check, evidence, out, err);
     gm_buf_fini(&evidence[0]);
     gm_buf_fini(&evidence[1]);
     return status;

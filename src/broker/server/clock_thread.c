@@ -25,7 +25,7 @@ struct gm_broker_time gm_broker_time_now(void)
     return now;
 }
 
-static void watchers_add(int count)
+static void watcher_count_adjust(int count)
 {
     (void)pthread_mutex_lock(&process.lock);
     process.watcher_count += count;
@@ -37,11 +37,11 @@ static void watchers_add(int count)
 void *gm_broker_clock_thread(void *context)
 {
     struct gm_broker_runner *runner = context;
-    watchers_add(1);
+    watcher_count_adjust(1);
     while (!atomic_load(&runner->stopped)) {
         (void)gm_broker_time_now();
         (void)gm_broker_queue_take(&runner->rescans, 1, GM_BROKER_CLOCK_WATCH_MS);
     }
-    watchers_add(-1);
+    watcher_count_adjust(-1);
     return NULL;
 }

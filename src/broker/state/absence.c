@@ -11,7 +11,7 @@ enum { RETURN_TIMES = 4 };
 
 /* Excuses the workers' silence for the next `span_ms`, and extends open leases by that time.
    Overlapping spans count once. */
-static void absence_excuse(struct gm_broker *broker, uint64_t span_ms)
+static void worker_silence_excuse(struct gm_broker *broker, uint64_t span_ms)
 {
     struct gm_broker_absence *absence = &broker->absence;
     const uint64_t now_ms = broker->event->now.mono_ms;
@@ -49,7 +49,7 @@ enum gm_status gm_broker_absence_note(struct gm_broker *broker)
 {
     char text[GM_TEXT_SIZE_CHARS];
     if (broker->event->cut_off)
-        absence_excuse(broker, GM_BROKER_RETURN_MS);
+        worker_silence_excuse(broker, GM_BROKER_RETURN_MS);
     if (broker->event->now.suspended_ms <= broker->absence.suspended_ms)
         return GM_OK;
     const uint64_t suspended_ms = broker->event->now.suspended_ms - broker->absence.suspended_ms;
@@ -63,7 +63,7 @@ enum gm_status gm_broker_absence_note(struct gm_broker *broker)
             lease->upload_mono_ms = 0;
         }
     }
-    absence_excuse(broker, gm_u64_min(RETURN_TIMES * suspended_ms, GM_BROKER_RETURN_MS));
+    worker_silence_excuse(broker, gm_u64_min(RETURN_TIMES * suspended_ms, GM_BROKER_RETURN_MS));
     return gm_broker_out_line(broker->out, GM_LOG_INFO,
                               "the broker was suspended for %s, which counts against no worker",
                               gm_text_from_seconds(text, (double)suspended_ms / 1000));

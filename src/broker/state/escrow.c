@@ -20,7 +20,7 @@ static void day_release(struct gm_broker_escrow *escrow, uint32_t day, uint64_t 
 
 /* Advances the daily buckets to the current day, and releases those that have aged out. A clock
    that was set back only delays pay. */
-static void day_begin(struct gm_broker_escrow *escrow, uint64_t unix_ms)
+static void daily_buckets_advance(struct gm_broker_escrow *escrow, uint64_t unix_ms)
 {
     uint64_t day = unix_ms / GM_DAY_MS;
     uint64_t passed = escrow->day != 0 && day > escrow->day ? day - escrow->day : 0;
@@ -71,7 +71,7 @@ uint64_t gm_broker_escrow_held(const struct gm_broker_escrow *escrow)
 void gm_broker_escrow_hold(struct gm_broker_escrow *escrow, uint64_t flops, uint64_t unix_ms)
 {
     const uint64_t before = total(escrow);
-    day_begin(escrow, unix_ms);
+    daily_buckets_advance(escrow, unix_ms);
     escrow->held[0] = saturating_add(escrow->held[0], flops);
     assert(total(escrow) == saturating_add(before, flops));
     if (flops > escrow->largest[0])
@@ -87,7 +87,7 @@ void gm_broker_escrow_release(struct gm_broker_escrow *escrow, uint64_t unix_ms)
 {
     const uint64_t before = total(escrow);
     uint64_t largest = 0;
-    day_begin(escrow, unix_ms);
+    daily_buckets_advance(escrow, unix_ms);
     for (uint32_t i = 0; i < GM_BROKER_HELD_DAYS; i++)
         largest = escrow->largest[i] > largest ? escrow->largest[i] : largest;
     uint64_t held = gm_broker_escrow_held(escrow);

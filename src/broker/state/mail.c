@@ -22,7 +22,7 @@ static const struct gm_schema_field mail_fields[] = {
     GM_SCHEMA_END,
 };
 
-bool gm_broker_partition_served(const struct gm_broker *broker, uint32_t partition)
+bool gm_broker_other_partition_is_up(const struct gm_broker *broker, uint32_t partition)
 {
     return partition != broker->config.partition &&
            broker->partitions.at[partition - 1].notice.there;
@@ -47,7 +47,7 @@ enum gm_status gm_broker_mail_send(struct gm_broker *broker, uint32_t partition,
     struct gm_broker_partition *to = &broker->partitions.at[partition - 1];
     to->dirty = true;
     GM_TRY(gm_broker_mail_put(broker->out, partition, ++to->sent, mail));
-    return gm_broker_ledger_revise(broker);
+    return gm_broker_ledger_revision_bump(broker);
 }
 
 bool gm_broker_mail_has_id(const struct gm_broker_mail *mail)
@@ -97,7 +97,7 @@ static enum gm_status credit_request_begin(struct gm_broker *broker,
     const struct gm_broker_mail mail = {.kind = GM_MAIL_WANT, .key = *key, .nano = nano};
     uint32_t open = 0;
     for (uint32_t partition = 1; partition <= broker->config.partition_count; partition++) {
-        if (!gm_broker_partition_served(broker, partition))
+        if (!gm_broker_other_partition_is_up(broker, partition))
             continue;
         GM_TRY(gm_broker_mail_send(broker, partition, &mail));
         open++;
@@ -116,8 +116,9 @@ static enum gm_status credit_request_begin(struct gm_broker *broker,
 
 /* A call after all partitions have answered or timed out starts no new request, so that the caller
    goes on with the credits that have arrived. */
-enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct gm_key_public *key,
-                                        uint64_t nano, bool *coming)
+enum gm_status gm_broker_remote_credits_request(struct gm_broker *broker,
+                                                const struct gm_key_public *key, uint64_t nano,
+                                                bool *coming)
 {
     struct gm_broker_gathering *gathering = gm_broker_credit_request_find(broker, key);
     const bool current = gathering != NULL && broker->event->now.mono_ms < gathering->until_mono_ms;
@@ -134,12 +135,12 @@ enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_
                                   const char *why)
 {
     const struct gm_broker_mail mail = {
-        .kind = GM_MAIL_BAN, .key = *key, .why = gm_names_view(why)};
+        .kind = GM_MAIL_BAN, .key = *key, .why = gm_names_from_text(why)};
     for (uint32_t partition = 1; partition <= broker->config.partition_count; partition++) {
         if (partition != broker->config.partition)
             GM_TRY(gm_broker_mail_send(broker, partition, &mail));
     }
-    return gm_broker_ledger_revise(broker);
+    return gm_broker_ledger_revision_bump(broker);
 }
 
 enum gm_status gm_broker_members_broadcast(struct gm_broker *broker, const struct gm_entry *entry)
@@ -159,7 +160,7 @@ bool gm_broker_members_delivered(const struct gm_broker *broker)
 {
     for (uint32_t partition = 2; partition <= broker->config.partition_count; partition++) {
         const struct gm_broker_partition *to = &broker->partitions.at[partition - 1];
-        if (gm_broker_partition_served(broker, partition) && to->gone < to->members_sent)
+        if (gm_broker_other_partition_is_up(broker, partition) && to->gone < to->members_sent)
             return false;
     }
     return true;
@@ -171,7 +172,7 @@ uint32_t gm_broker_partition_with_room(const struct gm_broker *broker)
     uint64_t least = gm_broker_jobs_running(broker);
     for (uint32_t partition = 1; partition <= broker->config.partition_count; partition++) {
         const struct gm_broker_notice *notice = &broker->partitions.at[partition - 1].notice;
-        if (!gm_broker_partition_served(broker, partition) || notice->jobs >= least)
+        if (!gm_broker_other_partition_is_up(broker, partition) || notice->jobs >= least)
             continue;
         least = notice->jobs;
         best = partition;

@@ -28,7 +28,7 @@ struct gm_broker_mail {
     uint64_t repeated_nano;
 };
 
-bool gm_broker_partition_served(const struct gm_broker *broker, uint32_t partition);
+bool gm_broker_other_partition_is_up(const struct gm_broker *broker, uint32_t partition);
 enum gm_status gm_broker_mail_send(struct gm_broker *broker, uint32_t partition,
                                    const struct gm_broker_mail *mail) GM_MUST_USE;
 enum gm_status gm_broker_mail_put(struct gm_broker_out *out, uint32_t partition, uint64_t number,
@@ -45,8 +45,9 @@ struct gm_broker_gathering *gm_broker_credit_request_find(struct gm_broker *brok
                                                           const struct gm_key_public *key);
 /* Asks the other partitions to transfer a key's credits here. *coming is set if some may arrive
    soon, and is false if there are none or nobody answers. */
-enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct gm_key_public *key,
-                                        uint64_t nano, bool *coming) GM_MUST_USE;
+enum gm_status gm_broker_remote_credits_request(struct gm_broker *broker,
+                                                const struct gm_key_public *key, uint64_t nano,
+                                                bool *coming) GM_MUST_USE;
 /* Passes a ban on to the other partitions, and to the ledger's mirror. */
 enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_public *key,
                                   const char *why) GM_MUST_USE;

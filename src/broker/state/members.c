@@ -35,7 +35,7 @@ struct gm_broker_member *gm_broker_member_find(const struct gm_broker *broker,
     return member != NULL && !member->removed ? member : NULL;
 }
 
-struct gm_bytes gm_names_view(const char *text)
+struct gm_bytes gm_names_from_text(const char *text)
 {
     return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
 }
@@ -75,10 +75,10 @@ bool gm_broker_job_admits(const struct gm_broker *broker, const struct gm_broker
         return false;
     if (gm_broker_is_named_second(job, key))
         return true;
-    struct gm_bytes groups = gm_names_view(member == NULL ? "" : member->groups);
+    struct gm_bytes groups = gm_names_from_text(member == NULL ? "" : member->groups);
     for (struct gm_bytes group; gm_names_next(&groups, &group);) {
         if (gm_names_have(admitted, group))
             return true;
     }
-    return gm_names_have(admitted, gm_names_view(gm_key_public_hex(hex, key)));
+    return gm_names_have(admitted, gm_names_from_text(gm_key_public_hex(hex, key)));
 }

@@ -55,7 +55,7 @@ size_t gm_broker_member_index(const struct gm_broker *broker, const struct gm_ke
 bool gm_names_next(struct gm_bytes *list, struct gm_bytes *item);
 /* Returns whether a comma-separated list contains the name, ignoring case. */
 bool gm_names_have(struct gm_bytes list, struct gm_bytes name);
-struct gm_bytes gm_names_view(const char *text);
+struct gm_bytes gm_names_from_text(const char *text);
 
 /* Whether the key may get the job's tasks and read their inputs (submit --workers). */
 bool gm_broker_job_admits(const struct gm_broker *broker, const struct gm_broker_job *job,

@@ -95,7 +95,8 @@ bool gm_broker_unanswered(const struct gm_broker_lease *lease)
     return lease->inputs.size_bytes != 0 && lease->role == GM_BROKER_RESULT;
 }
 
-bool gm_broker_unanswered_key(const struct gm_broker *broker, const struct gm_key_public *key)
+bool gm_broker_key_has_unanswered_audit(const struct gm_broker *broker,
+                                        const struct gm_key_public *key)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
     for (size_t i = 0; i < own.count; i++) {

@@ -43,7 +43,8 @@ bool gm_broker_audit_open(const struct gm_broker_lease *lease);
    yet to replay the task. */
 bool gm_broker_unanswered(const struct gm_broker_lease *lease);
 /* Returns whether any result of this key has an unanswered audit challenge. */
-bool gm_broker_unanswered_key(const struct gm_broker *broker, const struct gm_key_public *key);
+bool gm_broker_key_has_unanswered_audit(const struct gm_broker *broker,
+                                        const struct gm_key_public *key);
 
 /* Returns whether the key's verified work is less than config.replay_first tasks of `flops`
    each. */

@@ -68,8 +68,9 @@ bool gm_broker_lease_lags(const struct gm_broker *broker, const struct gm_broker
 
 /* Returns the usual duration of the task. Before the job's first result, it is estimated from the
    speed of the requesting device. */
-static double usual_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
-                       const struct gm_broker_lease *lease, const struct gm_broker_parked *request)
+static double usual_task_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_broker_lease *lease,
+                            const struct gm_broker_parked *request)
 {
     if (job->timing.usual_ms != 0)
         return (double)job->timing.usual_ms;
@@ -84,7 +85,8 @@ static double usual_ms(const struct gm_broker *broker, const struct gm_broker_jo
 static bool is_overdue(const struct gm_broker *broker, const struct gm_broker_job *job,
                        const struct gm_broker_lease *lease, const struct gm_broker_parked *request)
 {
-    const double age = (double)age_ms(broker, lease), usual = usual_ms(broker, job, lease, request);
+    const double age = (double)age_ms(broker, lease),
+                 usual = usual_task_ms(broker, job, lease, request);
     if (job->timing.held_up && age > LAG_MS && is_newcomer(broker, lease))
         return age > LAG_TIMES * usual;
     return age > gm_fit_backup_after_ms(usual, broker->config.lease_ms_min);
@@ -183,9 +185,11 @@ static enum gm_status duplicate_result_pay(struct gm_broker *broker, struct gm_b
    Its pay is already set aside, and the backup shows whether it is right. A different result counts
    as an unanswered challenge. A worker without verified work is not paid for a signature alone. The
    task is READY afterwards. */
-static enum gm_status attested_overtake(struct gm_broker *broker, struct gm_broker_job *job,
-                                        struct gm_broker_task *task, struct gm_broker_lease *slow,
-                                        const struct gm_broker_lease *backup)
+static enum gm_status slow_attested_lease_settle(struct gm_broker *broker,
+                                                 struct gm_broker_job *job,
+                                                 struct gm_broker_task *task,
+                                                 struct gm_broker_lease *slow,
+                                                 const struct gm_broker_lease *backup)
 {
     bool agree;
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &slow->key);
@@ -204,8 +208,8 @@ static enum gm_status attested_overtake(struct gm_broker *broker, struct gm_brok
 }
 
 /* Detaches a slow lease that is still computing from its task. It runs on until its deadline. */
-static enum gm_status live_overtake(struct gm_broker_lease *slow,
-                                    const struct gm_broker_lease *backup)
+static enum gm_status slow_live_lease_detach(struct gm_broker_lease *slow,
+                                             const struct gm_broker_lease *backup)
 {
     slow->role = GM_BROKER_OVERTAKEN;
     slow->doubted = true;
@@ -245,9 +249,10 @@ enum gm_status gm_broker_backup_attested(struct gm_broker *broker, struct gm_bro
     if (task == NULL)
         return GM_OK;
     if (task->state == GM_BROKER_LEASED)
-        GM_TRY(live_overtake(untrusted_lease_of(broker, task), backup));
+        GM_TRY(slow_live_lease_detach(untrusted_lease_of(broker, task), backup));
     else if (task->state == GM_BROKER_COMMITTED)
-        GM_TRY(attested_overtake(broker, job, task, untrusted_lease_of(broker, task), backup));
+        GM_TRY(slow_attested_lease_settle(broker, job, task, untrusted_lease_of(broker, task),
+                                          backup));
     backup->role = GM_BROKER_RESULT;
     gm_broker_unanswered_end(broker, backup);
     return GM_OK;
@@ -282,7 +287,7 @@ enum gm_status gm_broker_overtaken_attested(struct gm_broker *broker, struct gm_
                : gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID);
 }
 
-static bool is_useless(const struct gm_broker *broker, const struct gm_broker_lease *lease)
+static bool lease_is_obsolete(const struct gm_broker *broker, const struct gm_broker_lease *lease)
 {
     const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     if (lease->role == GM_BROKER_OVERTAKEN)
@@ -296,7 +301,7 @@ enum gm_status gm_broker_stragglers_tick(struct gm_broker *broker)
     for (size_t i = 0; i < broker->lease_count; i++) {
         struct gm_broker_lease *lease = broker->leases[i];
         if ((!lease->backup && lease->role != GM_BROKER_OVERTAKEN) ||
-            !gm_broker_lease_open(lease) || !is_useless(broker, lease))
+            !gm_broker_lease_open(lease) || !lease_is_obsolete(broker, lease))
             continue;
         GM_TRY(gm_broker_lease_void(broker, &lease->id));
         gm_broker_unanswered_end(broker, lease);

@@ -77,7 +77,7 @@ static void entry_print(struct statement *statement, const gradmill_record *entr
     }
 }
 
-static void earnings_row(void *ctx, const char *name, const char *text)
+static void earnings_row_print(void *ctx, const char *name, const char *text)
 {
     (void)ctx;
     gm_plain_print(stdout, "  %-8s%s\n", name, text);
@@ -93,9 +93,11 @@ static void balance_print(struct statement *statement, const gradmill_record *ac
                    gradmill_record_text(account, "free"), statement->currency,
                    gradmill_record_text(account, "held"), gradmill_record_text(account, "earned"));
     if (gm_field_nano(account, "earned") != 0)
-        gm_earnings_rows(json_object_get(account->object, "earnings"), earnings_row, NULL);
+        gm_earnings_rows_emit(json_object_get(account->object, "earnings"), earnings_row_print,
+                              NULL);
     else
-        gm_earnings_held_row(json_object_get(account->object, "earnings"), earnings_row, NULL);
+        gm_earnings_disputed_row_emit(json_object_get(account->object, "earnings"),
+                                      earnings_row_print, NULL);
     if (text[0] != '\0')
         gm_plain_print(stdout, "  %s\n", text);
 }
@@ -150,15 +152,15 @@ static enum gm_status balance_only_show(struct gm_broker_call *buyer)
     return call->ctx != NULL ? GM_OK : gm_cli_status(call, status);
 }
 
-enum gm_status gm_account_open_print(const struct gm_args *args, const char *folder,
-                                     struct gm_error *err)
+enum gm_status gm_account_worker_balance_print(const struct gm_args *args, const char *folder,
+                                               struct gm_error *err)
 {
     struct gm_args completed;
     struct gm_config texts;
     GM_TRY(gm_args_parse(&gm_verb_account.text, 0, NULL, &completed, err));
     completed.program = args->program;
     GM_TRY(gm_args_default(&completed, "--dir", folder, err));
-    GM_TRY(gm_worker_folder_use(&completed, &texts, err));
+    GM_TRY(gm_worker_folder_defaults_apply(&completed, &texts, err));
     return gm_broker_call_run(&completed, NULL, balance_only_show, err);
 }
 
@@ -166,7 +168,7 @@ static enum gm_status account_run(const struct gm_args *args, struct gm_error *e
 {
     struct gm_args completed = *args;
     struct gm_config texts;
-    GM_TRY(gm_worker_folder_use(&completed, &texts, err));
+    GM_TRY(gm_worker_folder_defaults_apply(&completed, &texts, err));
     return gm_broker_call_run(&completed, gm_account_options, statement_show, err);
 }
 

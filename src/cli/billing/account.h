@@ -5,7 +5,7 @@
 #include "call/args.h"
 
 /* Prints the balance, the escrow and the open disputes of the worker in `folder`. */
-enum gm_status gm_account_open_print(const struct gm_args *args, const char *folder,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_account_worker_balance_print(const struct gm_args *args, const char *folder,
+                                               struct gm_error *err) GM_MUST_USE;
 
 #endif

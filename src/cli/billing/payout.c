@@ -26,7 +26,7 @@ static enum gm_status payout_run(const struct gm_args *args, struct gm_error *er
 {
     struct gm_args completed = *args;
     struct gm_config texts;
-    GM_TRY(gm_worker_folder_use(&completed, &texts, err));
+    GM_TRY(gm_worker_folder_defaults_apply(&completed, &texts, err));
     return gm_broker_call_run(&completed, gm_payout_options, payout_set, err);
 }
 

@@ -50,7 +50,7 @@ static void pay_print(const gradmill_record *estimate, const char *name, const g
     cost_print(estimate, pay);
 }
 
-static void load_print(const gradmill_record *estimate)
+static void market_load_print(const gradmill_record *estimate)
 {
     const gradmill_record load = gm_field_record(estimate, "market");
     const double share = gradmill_record_number(&load, "busy_share");
@@ -95,7 +95,7 @@ static void earnings_print(const gradmill_record *estimate)
             "paid work. Real jobs reach only a part of it, and small models a small part.\n");
 }
 
-static void unpaid_print(const gradmill_record *estimate)
+static void no_pay_notice_print(const gradmill_record *estimate)
 {
     const bool costs = json_object_get(estimate->object, "power_price") != NULL;
     (void)printf("This broker does not pay for work.\n");
@@ -115,10 +115,10 @@ static enum gm_status estimate_show(struct gm_cli_call *call)
         return GM_OK;
     }
     if (gm_field_nano(estimate, "price") == 0)
-        unpaid_print(estimate);
+        no_pay_notice_print(estimate);
     else
         earnings_print(estimate);
-    load_print(estimate);
+    market_load_print(estimate);
     for (size_t i = 0; i < gradmill_record_count(estimate, "devices"); i++) {
         const gradmill_record device = gm_field_item(estimate, "devices", i);
         (void)printf("Buyers would see this of %s, as your claim:\n",

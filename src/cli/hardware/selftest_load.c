@@ -18,7 +18,7 @@ static void device_result_print(const struct gm_load_subject *subject, uint64_t 
 {
     const bool failed = subject->fault.status != GM_OK;
     char text[GM_ERROR_TEXT_SIZE];
-    gm_load_subject_text(subject, text);
+    gm_load_test_result_text(subject, text);
     if (!json) {
         gm_plain_print(stdout, "%s\n", text);
         return;

@@ -64,8 +64,8 @@ static enum gm_status answer_read(json_t *answer, const char *program, const cha
     return gm_error_set(err, status, "%s", message);
 }
 
-enum gm_status gm_companion_run(const char **words, const char *subject,
-                                char out[static GM_PATH_MAX], struct gm_error *err)
+enum gm_status gm_companion_program_run(const char **words, const char *subject,
+                                        char out[static GM_PATH_MAX], struct gm_error *err)
 {
     json_t *answer = NULL;
     struct gm_stop stop;

@@ -11,7 +11,8 @@
    `subject` names the work in error messages. If the program is not installed, this returns
    GM_UNSUPPORTED and leaves `err` unchanged. Ctrl-C and SIGTERM stop the program, and give
    GM_CANCELLED. */
-enum gm_status gm_companion_run(const char **words, const char *subject,
-                                char out[static GM_PATH_MAX], struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_companion_program_run(const char **words, const char *subject,
+                                        char out[static GM_PATH_MAX],
+                                        struct gm_error *err) GM_MUST_USE;
 
 #endif

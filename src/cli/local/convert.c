@@ -4,9 +4,9 @@
 #include "base/mem.h"
 #include "cli/local/companion.h"
 
-enum gm_status gm_cli_convert(const struct gm_split_choice *choice, const char *data,
-                              const char *beside, char out[static GM_PATH_MAX],
-                              struct gm_error *err)
+enum gm_status gm_cli_dataset_convert(const struct gm_split_choice *choice, const char *data,
+                                      const char *beside, char out[static GM_PATH_MAX],
+                                      struct gm_error *err)
 {
     char *folder = gm_path_folder(beside);
     const char *const options[][2] = {{"--config", choice->config}, {"--split", choice->split}};
@@ -21,7 +21,7 @@ enum gm_status gm_cli_convert(const struct gm_split_choice *choice, const char *
     *word++ = data;
     *word = folder;
     const enum gm_status status =
-        folder != NULL ? gm_companion_run(words, data, out, err) : gm_error_no_memory(err);
+        folder != NULL ? gm_companion_program_run(words, data, out, err) : gm_error_no_memory(err);
     gm_mem_free(folder);
     return status;
 }

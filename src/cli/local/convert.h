@@ -9,8 +9,8 @@
 /* Converts `data` after a library call has failed with "needs_conversion". `out` receives the path
    to retry with, in the same folder as the file `beside`. If the Python package is missing, the
    original error stays in `err`. */
-enum gm_status gm_cli_convert(const struct gm_split_choice *choice, const char *data,
-                              const char *beside, char out[static GM_PATH_MAX],
-                              struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_cli_dataset_convert(const struct gm_split_choice *choice, const char *data,
+                                      const char *beside, char out[static GM_PATH_MAX],
+                                      struct gm_error *err) GM_MUST_USE;
 
 #endif

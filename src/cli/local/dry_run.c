@@ -63,7 +63,7 @@ static size_t char_escape_next(struct gm_bytes *text, bool json, char out[ESCAPE
     return out[0] == '\\' ? strlen(out) : 1 + (size_t)(code >= WIDE_FIRST);
 }
 
-static void piece_print(const char *piece, size_t width, size_t columns, size_t *column)
+static void wrapped_text_print(const char *piece, size_t width, size_t columns, size_t *column)
 {
     if (*column + width > columns && *column > INDENT) {
         (void)printf("\n%*s", INDENT, "");
@@ -88,11 +88,11 @@ static void span_print(bool learned, struct gm_bytes text)
     for (size_t i = 0; i < count; i++) {
         const size_t width = char_escape_next(&text, false, piece);
         if (i < HEAD_CHARS || i >= HEAD_CHARS + left_out)
-            piece_print(piece, width, columns, &column);
+            wrapped_text_print(piece, width, columns, &column);
         else if (i == HEAD_CHARS)
-            piece_print(gap, strlen(gap), columns, &column);
+            wrapped_text_print(gap, strlen(gap), columns, &column);
     }
-    piece_print("\"\n", 1, columns, &column);
+    wrapped_text_print("\"\n", 1, columns, &column);
 }
 
 static void sample_print(const json_t *sample)

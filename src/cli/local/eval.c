@@ -162,7 +162,7 @@ static void result_print(const gradmill_record *result)
         gm_screen_say(stdout, 0, "%s", gradmill_record_text(result, "summary"));
 }
 
-static enum gm_status eval_try(struct gm_cli_call *call, const char *data)
+static enum gm_status data_file_evaluate(struct gm_cli_call *call, const char *data)
 {
     struct gm_stop stop;
     GM_TRY(gm_cli_stop_start(call, &stop));
@@ -173,17 +173,18 @@ static enum gm_status eval_try(struct gm_cli_call *call, const char *data)
     return gm_cli_status(call, status);
 }
 
-static enum gm_status eval_work(struct gm_cli_call *call)
+static enum gm_status evaluate_and_print(struct gm_cli_call *call)
 {
     char converted[GM_PATH_MAX];
-    enum gm_status status = eval_try(call, call->args->operands[1]);
+    enum gm_status status = data_file_evaluate(call, call->args->operands[1]);
     if (status != GM_OK &&
         gm_field_is_true(gradmill_context_result(call->context), "needs_conversion")) {
         /* Converts into the working directory, as `init` does by default, so that the data is
            converted only once. */
         const struct gm_split_choice choice = gm_args_split(call->args, GM_USE_TEST);
-        GM_TRY(gm_cli_convert(&choice, call->args->operands[1], "job.json", converted, call->err));
-        status = eval_try(call, converted);
+        GM_TRY(gm_cli_dataset_convert(&choice, call->args->operands[1], "job.json", converted,
+                                      call->err));
+        status = data_file_evaluate(call, converted);
     }
     GM_TRY(status);
     if (gm_args_has(call->args, "--json"))
@@ -197,7 +198,7 @@ static enum gm_status eval_run(const struct gm_args *args, struct gm_error *err)
 {
     struct gm_progress progress = {0};
     struct gm_cli_call call = {.args = args, .show = progress_show, .ctx = &progress};
-    return gm_cli_call_run(&call, gm_eval_options, eval_work, err);
+    return gm_cli_call_run(&call, gm_eval_options, evaluate_and_print, err);
 }
 
 static const struct gm_option eval_options[] = {

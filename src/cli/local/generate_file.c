@@ -30,7 +30,7 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
     return true;
 }
 
-static enum gm_status batch_work(struct gm_cli_call *call)
+static enum gm_status batch_generate_and_print(struct gm_cli_call *call)
 {
     const char *out = gm_args_value(call->args, "--out");
     const enum gm_status status = gm_cli_call_stoppable(call, gradmill_generate);
@@ -53,7 +53,7 @@ static enum gm_status batch_work(struct gm_cli_call *call)
 enum gm_status gm_cli_generate_file(const struct gm_args *args, struct gm_error *err)
 {
     return gm_cli_call_run(&(struct gm_cli_call){.args = args, .show = event_show},
-                           gm_generate_file_options, batch_work, err);
+                           gm_generate_file_options, batch_generate_and_print, err);
 }
 
 enum gm_status gm_cli_generate_options_check(const struct gm_args *args, struct gm_error *err)

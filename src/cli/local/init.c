@@ -81,8 +81,8 @@ static enum gm_status job_write(struct gm_cli_call *call, gradmill_broker *broke
     enum gm_status status = job_file_try_write(call, broker, data);
     if (status != GM_OK && result_has_flag(call, "needs_conversion")) {
         const struct gm_split_choice choice = gm_args_split(call->args, GM_USE_TRAINING);
-        GM_TRY(gm_cli_convert(&choice, data, gm_args_value(call->args, "--out"), converted,
-                              call->err));
+        GM_TRY(gm_cli_dataset_convert(&choice, data, gm_args_value(call->args, "--out"), converted,
+                                      call->err));
         data = converted;
         status = job_file_try_write(call, broker, data);
     }
@@ -104,7 +104,7 @@ static enum gm_status local_init_work(struct gm_cli_call *call)
     return job_write(call, NULL);
 }
 
-static enum gm_status broker_work(struct gm_broker_call *buyer)
+static enum gm_status job_for_broker_write(struct gm_broker_call *buyer)
 {
     return job_write(&buyer->call, buyer->broker);
 }
@@ -114,7 +114,7 @@ static bool is_for_broker(const struct gm_args *args)
     return gm_args_has(args, "--for-broker") || gm_args_given(args, "--broker") != NULL;
 }
 
-static const char *init_form(const struct gm_args *args)
+static const char *init_target_text(const struct gm_args *args)
 {
     if (gm_args_has(args, "--ssh"))
         return "for other hosts";
@@ -124,7 +124,7 @@ static const char *init_form(const struct gm_args *args)
 static enum gm_status init_run(const struct gm_args *args, struct gm_error *err)
 {
     if (is_for_broker(args))
-        return gm_broker_call_run(args, gm_init_options, broker_work, err);
+        return gm_broker_call_run(args, gm_init_options, job_for_broker_write, err);
     struct gm_cli_call call = {.args = args, .show = line_show};
     return gm_cli_call_run(&call, gm_init_options, local_init_work, err);
 }
@@ -152,5 +152,5 @@ const struct gm_verb gm_verb_init = {
              .operands_min = 2,
              .operands_max = 2},
     .run = init_run,
-    .form = init_form,
+    .form = init_target_text,
 };

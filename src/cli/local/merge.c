@@ -34,7 +34,7 @@ static enum gm_status gguf_write(const char *folder, const char *name, const cha
                        ": run `pip install 'gradmill[gguf]'`, "
                        "and then `gradmill merge %s --gguf --gguf-type %s`",
                        shell_safe_folder(folder), type);
-    const enum gm_status status = gm_companion_run(words, folder, written, &why);
+    const enum gm_status status = gm_companion_program_run(words, folder, written, &why);
     gm_mem_free(path);
     if (status == GM_CANCELLED)
         return gm_error_set(err, status,
@@ -46,7 +46,7 @@ static enum gm_status gguf_write(const char *folder, const char *name, const cha
     return GM_OK;
 }
 
-static enum gm_status merge_work(struct gm_cli_call *call)
+static enum gm_status merge_and_print(struct gm_cli_call *call)
 {
     GM_TRY(
         gm_cli_status(call, gradmill_merge(call->context, call->args->operands[0], call->options)));
@@ -63,7 +63,8 @@ static enum gm_status merge_work(struct gm_cli_call *call)
 
 static enum gm_status merge_run(const struct gm_args *args, struct gm_error *err)
 {
-    return gm_cli_call_run(&(struct gm_cli_call){.args = args}, gm_merge_options, merge_work, err);
+    return gm_cli_call_run(&(struct gm_cli_call){.args = args}, gm_merge_options, merge_and_print,
+                           err);
 }
 
 const struct gm_verb gm_verb_merge = {

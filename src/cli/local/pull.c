@@ -69,7 +69,7 @@ enum gm_status gm_cli_base_pull(const struct gm_args *args, struct gm_error *err
     return gm_cli_call_run(&call, NULL, files_pull, err);
 }
 
-static enum gm_status pull_work(struct gm_cli_call *call)
+static enum gm_status pull_and_print(struct gm_cli_call *call)
 {
     GM_TRY(files_pull(call));
     result_print(gradmill_context_result(call->context), gm_args_has(call->args, "--json"));
@@ -80,7 +80,7 @@ static enum gm_status pull_run(const struct gm_args *args, struct gm_error *err)
 {
     struct pull pull = {.json = gm_args_has(args, "--json")};
     struct gm_cli_call call = {.args = args, .show = event_show, .ctx = &pull};
-    return gm_cli_call_run(&call, gm_pull_options, pull_work, err);
+    return gm_cli_call_run(&call, gm_pull_options, pull_and_print, err);
 }
 
 static const struct gm_option pull_options[] = {

@@ -7,15 +7,15 @@
 #include "call/time_limit.h"
 #include "cli/fields.h"
 
-static void cancel(void *context)
+static void context_cancel(void *context)
 {
     gradmill_context_cancel(context);
 }
 
 enum gm_status gm_cli_stop_start(struct gm_cli_call *call, struct gm_stop *stop)
 {
-    return gm_stop_start(stop, (struct gm_stop_calls){.heard = cancel, .ctx = call->context},
-                         call->err);
+    return gm_stop_start(
+        stop, (struct gm_stop_calls){.heard = context_cancel, .ctx = call->context}, call->err);
 }
 
 enum gm_status gm_cli_call_stoppable(struct gm_cli_call *call,
@@ -40,7 +40,7 @@ struct training {
 
 static void training_cancel(void *ctx)
 {
-    cancel(((struct training *)ctx)->context);
+    context_cancel(((struct training *)ctx)->context);
 }
 
 /* Returns GM_PREEMPTED for a scheduler's signal. Ctrl-C gives GM_CANCELLED, since it comes from a
@@ -56,7 +56,7 @@ static enum gm_status stop_status(const struct training *training)
 /* Returns the exit code for quitting in mid-step when --grace runs out. A step cannot be
    interrupted, and a scheduler would not requeue a run that it had to kill. The saved state
    survives an exit at any moment. */
-static int training_abandon(void *ctx)
+static int grace_timeout_exit_code(void *ctx)
 {
     const struct training *training = ctx;
     const bool hopeless = atomic_load(training->too_short);
@@ -82,7 +82,7 @@ enum gm_status gm_cli_train_stoppable(struct gm_cli_call *call, const atomic_boo
     const struct gm_stop_calls calls = {.heard = training_cancel,
                                         .ctx = &training,
                                         .takes_warning = true,
-                                        .overdue = grace_ms != 0 ? training_abandon : NULL,
+                                        .overdue = grace_ms != 0 ? grace_timeout_exit_code : NULL,
                                         .overdue_ms = grace_ms - grace_ms / 10};
     GM_TRY(gm_stop_start(&training.stop, calls, call->err));
     const enum gm_status status =

@@ -71,7 +71,7 @@ static void result_print(const struct gm_cli_call *call, bool json)
     }
 }
 
-static enum gm_status train_work(struct gm_cli_call *call)
+static enum gm_status train_and_print(struct gm_cli_call *call)
 {
     struct view *view = call->ctx;
     const enum gm_status status = gm_cli_train_stoppable(call, &view->too_short);
@@ -90,5 +90,5 @@ enum gm_status gm_cli_train_over_ssh(const struct gm_args *args, struct gm_error
     struct gm_cli_call call = {.args = args, .show = event_show, .ctx = &view};
     gm_progress_init(&view.watch.progress, 0, view.json);
     gm_progress_init(&view.sweep.progress, 0, view.json);
-    return gm_cli_call_run(&call, gm_train_options, train_work, err);
+    return gm_cli_call_run(&call, gm_train_options, train_and_print, err);
 }

@@ -24,8 +24,8 @@ static enum gm_status copy_summary_print(const struct gm_backup *keep, bool back
     return GM_OK;
 }
 
-static enum gm_status copy_run(const struct gm_args *args, bool back, const atomic_bool *stop,
-                               struct gm_error *err)
+static enum gm_status backup_or_restore_run(const struct gm_args *args, bool back,
+                                            const atomic_bool *stop, struct gm_error *err)
 {
     struct gm_backup keep = {
         .folder = args->operands[back ? 2 : 1],
@@ -112,10 +112,10 @@ enum gm_status gm_broker_backup_run(const struct gm_args *args, struct gm_error 
     if (args->operand_count != words[word].operand_count)
         return gm_error_set(err, GM_USAGE, "usage: gradmill broker %s", args->text->usage);
     GM_TRY(gm_stop_start(&stop, (struct gm_stop_calls){.heard = NULL}, err));
-    const enum gm_status status = word == CHECK ? check_run(args, &stop.asked, err)
-                                  : word == MOVE
-                                      ? move_run(args, &stop.asked, err)
-                                      : copy_run(args, word == RESTORE, &stop.asked, err);
+    const enum gm_status status =
+        word == CHECK  ? check_run(args, &stop.asked, err)
+        : word == MOVE ? move_run(args, &stop.asked, err)
+                       : backup_or_restore_run(args, word == RESTORE, &stop.asked, err);
     gm_stop_end(&stop);
     return status;
 }

@@ -80,7 +80,7 @@ static void table_print(const json_t *rows, const struct column *columns)
     }
 }
 
-static enum gm_status listing_end(const gradmill_record *listing, struct gm_error *err)
+static enum gm_status listing_footer_print(const gradmill_record *listing, struct gm_error *err)
 {
     GM_TRY(gm_stdout_flush(err));
     if (!gm_field_is_true(listing, "closed"))
@@ -107,7 +107,7 @@ static enum gm_status members_show(struct gm_broker_call *buyer)
                      invitations ? "open invitations" : "members");
     else if (!buyer->json)
         table_print(rows, invitations ? invitation_columns : member_columns);
-    return listing_end(listing, call->err);
+    return listing_footer_print(listing, call->err);
 }
 
 static enum gm_status invitation_show(struct gm_broker_call *buyer)
@@ -121,7 +121,7 @@ static enum gm_status invitation_show(struct gm_broker_call *buyer)
         gm_record_print(&invitation);
     else
         (void)printf("echo '%s' | gradmill join -\n", gradmill_record_text(&invitation, "line"));
-    return listing_end(listing, call->err);
+    return listing_footer_print(listing, call->err);
 }
 
 static const struct gm_option invite_options[] = {

@@ -4,8 +4,8 @@
 
 enum { COUNT_MAX = 1000000, HALF_LIFE_MS_MIN = 1000 };
 
-static enum gm_status space_read(const struct gm_args *args, const char *option,
-                                 uint64_t *out_bytes, struct gm_error *err)
+static enum gm_status disk_quota_read(const struct gm_args *args, const char *option,
+                                      uint64_t *out_bytes, struct gm_error *err)
 {
     GM_TRY(gm_args_size(args, option, out_bytes, err));
     return *out_bytes != 0 ? GM_OK
@@ -22,9 +22,9 @@ enum gm_status gm_quota_options_read(const struct gm_args *args, struct gm_broke
     GM_TRY(gm_args_u64(args, "--key-jobs", 1, COUNT_MAX, &quotas->jobs, err));
     GM_TRY(gm_args_u64(args, "--unfunded-jobs", 1, COUNT_MAX, &quotas->unfunded_jobs, err));
     GM_TRY(gm_args_u64(args, "--key-requests", 0, COUNT_MAX, &quotas->requests_per_s, err));
-    GM_TRY(space_read(args, "--max-staged", &rules->stage_bytes_total_max, err));
-    GM_TRY(space_read(args, "--key-staged", &rules->stage_bytes_max, err));
-    GM_TRY(space_read(args, "--unfunded-staged", &quotas->unfunded_bytes, err));
+    GM_TRY(disk_quota_read(args, "--max-staged", &rules->stage_bytes_total_max, err));
+    GM_TRY(disk_quota_read(args, "--key-staged", &rules->stage_bytes_max, err));
+    GM_TRY(disk_quota_read(args, "--unfunded-staged", &quotas->unfunded_bytes, err));
     GM_TRY(gm_args_size(args, "--disk", &quotas->disk_bytes, err));
     GM_TRY(
         gm_text_credits("--deposit", gm_args_value(args, "--deposit"), &quotas->deposit_nano, err));

@@ -119,8 +119,8 @@ static enum gm_status jobs_read(const struct gm_args *args, struct jobs *jobs, s
     return GM_OK;
 }
 
-static enum gm_status jobs_advise(const struct gm_simulate_options *options, struct jobs *jobs,
-                                  struct gm_error *err)
+static enum gm_status jobs_advice_compute(const struct gm_simulate_options *options,
+                                          struct jobs *jobs, struct gm_error *err)
 {
     struct gm_estimate_market market;
     GM_TRY(gm_simulate_market(options, &market, err));
@@ -198,8 +198,9 @@ static void advice_print(const struct jobs *jobs)
     (void)fflush(stdout);
 }
 
-static void simulated_print(const struct jobs *jobs, const struct gm_simulate_options *options,
-                            const struct gm_simulated *out)
+static void simulation_result_print(const struct jobs *jobs,
+                                    const struct gm_simulate_options *options,
+                                    const struct gm_simulated *out)
 {
     char time[GM_TEXT_SIZE_CHARS], wait[GM_TEXT_SIZE_CHARS];
     for (size_t i = 0; i < out->job_count; i++)
@@ -246,8 +247,8 @@ static json_t *job_json(const struct jobs *jobs, size_t given, const struct gm_s
         "device_seconds", job->device_s);
 }
 
-static enum gm_status simulated_json(const struct jobs *jobs, const struct gm_simulated *out,
-                                     struct gm_error *err)
+static enum gm_status simulation_json_print(const struct jobs *jobs, const struct gm_simulated *out,
+                                            struct gm_error *err)
 {
     double alone_s = 0;
     for (size_t i = 0; i < out->job_count; i++) {
@@ -281,15 +282,15 @@ static enum gm_status market_run(const struct gm_args *args, const char *scratch
     GM_TRY(gm_blob_store_open(scratch, 0, &jobs.store, err));
     enum gm_status status = jobs_read(args, &jobs, err);
     if (status == GM_OK)
-        status = jobs_advise(&options, &jobs, err);
+        status = jobs_advice_compute(&options, &jobs, err);
     if (status == GM_OK && !gm_args_has(args, "--json"))
         advice_print(&jobs);
     if (status == GM_OK)
         status = gm_simulate(&options, jobs.list, jobs.count, &out, err);
     const bool has_result = status == GM_OK || (status == GM_CANCELLED && out.now_ms > 0);
     if (has_result && !gm_args_has(args, "--json"))
-        simulated_print(&jobs, &options, &out);
-    else if (has_result && simulated_json(&jobs, &out, err) != GM_OK)
+        simulation_result_print(&jobs, &options, &out);
+    else if (has_result && simulation_json_print(&jobs, &out, err) != GM_OK)
         status = err->status;
     gm_simulated_fini(&out);
     jobs_fini(&jobs);

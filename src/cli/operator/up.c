@@ -318,7 +318,7 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
     }
     GM_TRY(gm_pool_save(&up->pool, err)); /* only options that have worked are remembered */
     up->joined = operator_join(up);
-    gm_pool_remember(&up->pool);
+    gm_pool_config_link_save(&up->pool);
     if (up->processes.hosts == NULL || gm_pool_option(&up->pool, "--address", NULL) != NULL)
         address_warn(up);
     gm_gpu_idle_tell(NULL, (struct gm_device_notes){note_print, NULL},
@@ -337,7 +337,7 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
     return pool_supervise_and_report(up, err);
 }
 
-static enum gm_status up_work(struct gm_cli_call *call)
+static enum gm_status pool_run_and_clean_up(struct gm_cli_call *call)
 {
     struct gm_stop stop;
     struct up up = {.call = call,
@@ -355,9 +355,9 @@ static enum gm_status up_work(struct gm_cli_call *call)
     return status;
 }
 
-static enum gm_status up_run(const struct gm_args *args, struct gm_error *err)
+static enum gm_status up_command_run(const struct gm_args *args, struct gm_error *err)
 {
-    return gm_cli_call_run(&(struct gm_cli_call){.args = args}, NULL, up_work, err);
+    return gm_cli_call_run(&(struct gm_cli_call){.args = args}, NULL, pool_run_and_clean_up, err);
 }
 
 static const struct gm_option up_options[] = {
@@ -385,5 +385,5 @@ const struct gm_verb gm_verb_up = {
                  "makes you its operator. The next run, from any directory, keeps the keys, jobs, "
                  "members and options. To drop an option, remove it from up.json in --dir.",
              .options = up_options},
-    .run = up_run,
+    .run = up_command_run,
 };

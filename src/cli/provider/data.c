@@ -37,8 +37,8 @@ static enum gm_status budget_read(const struct listing *listing, const char *nam
     return status == GM_NOT_FOUND ? GM_OK : status;
 }
 
-static const char *witness_text(const struct gm_site_policy *policy,
-                                const struct gm_budget_log *ledger, struct gm_error *why)
+static const char *witness_status_text(const struct gm_site_policy *policy,
+                                       const struct gm_budget_log *ledger, struct gm_error *why)
 {
     if (policy->witness == NULL)
         return "none, so restoring a backup would reset the privacy budget";
@@ -61,7 +61,7 @@ static void privacy_guarantee_print(const struct gm_site_policy *policy,
                      gm_text_from_day(first, ledger->entries[0].unix_s / DAY_S),
                      gm_text_from_day(last, ledger->entries[ledger->count - 1].unix_s / DAY_S),
                      ledger->folder);
-    (void)printf("  witness: %s\n", witness_text(policy, ledger, &why));
+    (void)printf("  witness: %s\n", witness_status_text(policy, ledger, &why));
     (void)printf(
         "  Whether or not a given person is in this dataset, the chance of any conclusion\n"
         "  from what has left this site differs by at most a factor of %.2f, plus %g, whoever\n"
@@ -115,7 +115,7 @@ static enum gm_status dataset_show(void *ctx, const char *name, struct gm_error 
         status = dataset_print(listing, &set, &ledger, err);
         gm_budget_log_close(&ledger);
     }
-    if (status == GM_OK && gm_site_dataset_warning(&set, listing->dir, warning))
+    if (status == GM_OK && gm_site_dataset_needs_upgrade(&set, listing->dir, warning))
         (void)fprintf(listing->json ? stderr : stdout, "  warning: %s\n", warning);
     gm_site_dataset_close(&set);
     return status;

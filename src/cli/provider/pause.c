@@ -35,13 +35,13 @@ static enum gm_status worker_command_send(const struct gm_args *args, const char
         gm_owner_view_print(view);
     } else {
         gm_owner_state_print(view);
-        gm_earnings_held_row(json_object_get(view, "earnings"), escrow_row_print, NULL);
+        gm_earnings_disputed_row_emit(json_object_get(view, "earnings"), escrow_row_print, NULL);
     }
     json_decref(view);
     return GM_OK;
 }
 
-static enum gm_status pause_run(const struct gm_args *args, struct gm_error *err)
+static enum gm_status pause_command_run(const struct gm_args *args, struct gm_error *err)
 {
     uint64_t for_ms = 0;
     char word[32];
@@ -51,12 +51,12 @@ static enum gm_status pause_run(const struct gm_args *args, struct gm_error *err
     return worker_command_send(args, word, err);
 }
 
-static enum gm_status resume_run(const struct gm_args *args, struct gm_error *err)
+static enum gm_status resume_command_run(const struct gm_args *args, struct gm_error *err)
 {
     return worker_command_send(args, "resume", err);
 }
 
-static enum gm_status finish_run(const struct gm_args *args, struct gm_error *err)
+static enum gm_status finish_command_run(const struct gm_args *args, struct gm_error *err)
 {
     return worker_command_send(args, "finish", err);
 }
@@ -91,7 +91,7 @@ const struct gm_verb gm_verb_pause = {
              .options = pause_options,
              .operands_min = 0,
              .operands_max = 0},
-    .run = pause_run,
+    .run = pause_command_run,
 };
 
 const struct gm_verb gm_verb_resume = {
@@ -102,7 +102,7 @@ const struct gm_verb gm_verb_resume = {
              .options = resume_options,
              .operands_min = 0,
              .operands_max = 0},
-    .run = resume_run,
+    .run = resume_command_run,
 };
 
 const struct gm_verb gm_verb_finish = {
@@ -112,5 +112,5 @@ const struct gm_verb gm_verb_finish = {
              .options = other_options,
              .operands_min = 0,
              .operands_max = 0},
-    .run = finish_run,
+    .run = finish_command_run,
 };

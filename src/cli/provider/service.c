@@ -58,7 +58,7 @@ static enum gm_status worker_options_validate(const struct gm_service *service,
                                  gm_worker_options, worker_open, err);
     gm_scratch_remove(folder);
     const bool taken = (status == GM_BUSY || status == GM_EXISTS) && gm_args_has(&args, "--http");
-    return taken && gm_service_runs(service) ? GM_OK : status;
+    return taken && gm_service_is_running(service) ? GM_OK : status;
 }
 
 /* Prints the expected pay. A GPU whose memory the running service has filled cannot be benchmarked,
@@ -67,7 +67,7 @@ static enum gm_status pay_show(const struct gm_service *service, struct gm_error
 {
     struct gm_option_list options;
     struct gm_args args;
-    const bool shared = gm_service_runs(service);
+    const bool shared = gm_service_is_running(service);
     if (shared)
         line_print(NULL, "The running service shares the devices, so these figures may be low.");
     enum gm_status status =
@@ -97,8 +97,8 @@ static enum gm_status install(struct gm_service *service, const struct gm_args *
 {
     static const struct gm_option market[] = {GM_MARKET_OPTIONS, {NULL, NULL, NULL, NULL}};
     char room[GM_JOIN_LINE_SIZE];
-    GM_TRY(gm_service_plan(service, args,
-                           args->operand_count > 1 ? gm_join_line_read(args, 1, room) : NULL, err));
+    GM_TRY(gm_service_settings_resolve(
+        service, args, args->operand_count > 1 ? gm_join_line_read(args, 1, room) : NULL, err));
     GM_TRY(worker_options_validate(service, err));
     GM_TRY(pay_show(service, err));
     GM_TRY(gm_service_key_make(service, err));
@@ -121,7 +121,7 @@ static enum gm_status uninstall(struct gm_service *service, const struct gm_args
         return GM_OK;
     gm_plain_print(stdout, "Its key and its receipts stay in %s, whose blobs/ you may delete.\n",
                    folder);
-    if (gm_account_open_print(args, folder, err) != GM_OK)
+    if (gm_account_worker_balance_print(args, folder, err) != GM_OK)
         gm_plain_print(stdout,
                        "Its open pay and disputes are unknown, so try gradmill account "
                        "later: %s\n",
@@ -135,7 +135,7 @@ static void sudo_print(const struct gm_service *service, const struct gm_args *a
 {
     struct gm_buf text;
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
-    gm_service_shell_word(&text, service->program);
+    gm_service_shell_quoted_append(&text, service->program);
     gm_plain_print(
         stderr, "This machine has the Debian package's service. Run: sudo %s service %s%s%s\n",
         gm_service_buf_string(&text), args->operands[0], args->operand_count > 1 ? " LINE" : "",
@@ -175,7 +175,7 @@ static enum gm_status desktop_reporter_run(struct gm_error *err)
     const struct gm_log log = {.stream = stderr, .part = "desktop", .level = GM_LOG_INFO};
     struct gm_stop stop;
     GM_TRY(gm_stop_start(&stop, (struct gm_stop_calls){.ctx = NULL}, err));
-    const enum gm_status status = gm_desktop_report(&stop.asked, &log, err);
+    const enum gm_status status = gm_desktop_idle_reporter_run(&stop.asked, &log, err);
     gm_stop_end(&stop);
     return status;
 }

@@ -10,7 +10,7 @@
 enum { DRAW_MS = 1000, NAP_MS = 50 };
 
 /* On a terminal, the status is redrawn every second until Ctrl-C. Otherwise it is printed once. */
-static enum gm_status top_run(const struct gm_args *args, struct gm_error *err)
+static enum gm_status top_command_run(const struct gm_args *args, struct gm_error *err)
 {
     struct gm_stop stop;
     if (gm_args_has(args, "--json") || !gm_terminal_is(stdout))
@@ -47,5 +47,5 @@ const struct gm_verb gm_verb_top = {
              .options = top_options,
              .operands_min = 0,
              .operands_max = 0},
-    .run = top_run,
+    .run = top_command_run,
 };

@@ -56,7 +56,7 @@ static void on_worker_started(struct gm_cli_call *call)
     signals_pass_on(signals);
     (void)pthread_mutex_unlock(&signals->lock);
     /* Tell systemd now, since opening the devices may wait until the machine's owner is idle. */
-    gm_process_notify("READY=1");
+    gm_process_systemd_notify("READY=1");
 }
 
 /* ---- printing the worker's events ---- */
@@ -112,7 +112,7 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
     if (strcmp(kind, "started") == 0)
         on_worker_started(call);
     else if (strcmp(kind, "alive") == 0)
-        gm_process_notify("WATCHDOG=1");
+        gm_process_systemd_notify("WATCHDOG=1");
     else if (strcmp(kind, "ready") == 0)
         ready_print(event, gm_args_has(call->args, "--json"));
     else if (gradmill_record_text(event, "part")[0] != '\0')

@@ -48,7 +48,7 @@ static void service_key_hint_print(const struct gm_args *args, const char *folde
 {
     struct gm_buf word;
     gm_buf_init(&word, GM_SERVICE_FILE_BYTES);
-    gm_service_shell_word(&word, folder);
+    gm_service_shell_quoted_append(&word, folder);
     gm_plain_print(stderr,
                    "gradmill %s: this uses the key of gradmill join. The service earns with "
                    "another, for which you add --dir %s%s\n",
@@ -82,8 +82,8 @@ static enum gm_status service_folder_choose(const struct gm_args *args,
                                    folder);
 }
 
-enum gm_status gm_worker_folder_use(struct gm_args *args, struct gm_config *texts,
-                                    struct gm_error *err)
+enum gm_status gm_worker_folder_defaults_apply(struct gm_args *args, struct gm_config *texts,
+                                               struct gm_error *err)
 {
     const char *dir = gm_args_given(args, "--dir");
     char service[GM_PATH_MAX];

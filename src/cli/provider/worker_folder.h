@@ -15,7 +15,7 @@
 /* With --dir on the command line, that worker's broker and key become the options' defaults. They
    override the environment, which may name a buyer's key. If nothing names a key or a broker, the
    service's folder is used. `texts` must outlive `args`. */
-enum gm_status gm_worker_folder_use(struct gm_args *args, struct gm_config *texts,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_worker_folder_defaults_apply(struct gm_args *args, struct gm_config *texts,
+                                               struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -218,7 +218,7 @@ static enum gm_status options_read(const struct gm_args *args, struct verify *ve
     GM_TRY(gm_log_vkey_choose(args, &verify->replay.vkey, &verify->vouched, err));
     for (size_t i = 0; i < args->repeat_count; i++) {
         if (strcmp(args->repeats[i].name, "--beside") == 0)
-            GM_TRY(gm_tlog_others_add(&verify->replay.others, args->repeats[i].value, err));
+            GM_TRY(gm_tlog_other_log_add(&verify->replay.others, args->repeats[i].value, err));
     }
     if (account != NULL) {
         GM_TRY(gm_key_public_load(&key, account, err));

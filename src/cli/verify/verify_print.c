@@ -31,8 +31,8 @@ static void token_print(const gradmill_record *token, bool asked)
     gm_screen_say(stdout, 2, "%s", gradmill_record_text(token, "proves"));
 }
 
-static void each_print(const gradmill_record *result, const char *field,
-                       void (*print)(const gradmill_record *item))
+static void list_items_print(const gradmill_record *result, const char *field,
+                             void (*print)(const gradmill_record *item))
 {
     const json_t *list = json_object_get(result->object, field);
     for (size_t i = 0; i < json_array_size(list); i++)
@@ -79,12 +79,12 @@ void gm_verify_print(const gradmill_record *result, bool asked)
         (void)printf("fraud   proven\n");
         gm_plain_print_lines(stdout, (struct gm_bytes){(const uint8_t *)says, strlen(says)});
     } else if (strcmp(kind, "receipts") == 0) {
-        each_print(result, "leases", lease_print);
+        list_items_print(result, "leases", lease_print);
         (void)putchar('\n');
         gm_screen_say(stdout, 0, "%s", gradmill_record_text(result, "proves"));
     } else if (strcmp(kind, "report") == 0) {
         (void)printf("report   valid, signed by %s\n", gradmill_record_text(result, "key"));
-        each_print(result, "proven", proof_print);
+        list_items_print(result, "proven", proof_print);
         (void)printf("claims   all that follows\n\n");
         gm_bench_print(result, NULL);
     } else {

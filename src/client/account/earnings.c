@@ -55,8 +55,8 @@ struct earning {
     struct gm_earned *sum;
 };
 
-static enum gm_status account_add(struct gm_market *market, const struct earning *earning,
-                                  struct gm_error *err)
+static enum gm_status account_earnings_add(struct gm_market *market, const struct earning *earning,
+                                           struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_ACCOUNT_ASK, .account_ask.first = UINT64_MAX};
     struct gm_earned *sum = earning->sum;
@@ -93,7 +93,8 @@ static void periods_add(struct gm_earned *sum, const struct gm_msg_earnings *sai
     }
 }
 
-static enum gm_status earnings_add(struct gm_market *market, void *ctx, struct gm_error *err)
+static enum gm_status partition_earnings_add(struct gm_market *market, void *ctx,
+                                             struct gm_error *err)
 {
     const struct earning *earning = ctx;
     struct gm_earned *sum = earning->sum;
@@ -102,7 +103,7 @@ static enum gm_status earnings_add(struct gm_market *market, void *ctx, struct g
     memcpy(request.earnings_ask.key, earning->key->bytes, GM_KEY_BYTES);
     const enum gm_status status = gm_market_ask(market, &request, GM_MESSAGE_EARNINGS, &reply, err);
     if (status != GM_OK)
-        return status == GM_UNSUPPORTED ? account_add(market, earning, err) : status;
+        return status == GM_UNSUPPORTED ? account_earnings_add(market, earning, err) : status;
     const struct gm_msg_earnings *said = &reply.message.earnings;
     sum->unix_s = sum->unix_s != 0 ? sum->unix_s : said->unix_s;
     sum->total_nano += said->earned_nano;
@@ -120,12 +121,12 @@ static enum gm_status earnings_add(struct gm_market *market, void *ctx, struct g
     return GM_OK;
 }
 
-enum gm_status gm_market_earned(struct gm_market *market, const struct gm_key_public *key,
-                                struct gm_earned *out, struct gm_error *err)
+enum gm_status gm_market_earnings_get(struct gm_market *market, const struct gm_key_public *key,
+                                      struct gm_earned *out, struct gm_error *err)
 {
     struct earning earning = {key, out};
     *out = (struct gm_earned){.detailed = true};
-    return partitions_ask(market, earnings_add, &earning, err);
+    return partitions_ask(market, partition_earnings_add, &earning, err);
 }
 
 uint64_t gm_earned_series_nano(const struct gm_earned *earned, size_t series)
@@ -152,7 +153,7 @@ struct loads {
     double yield_ms, measured_ms;
 };
 
-static enum gm_status load_add(struct gm_market *market, void *ctx, struct gm_error *err)
+static enum gm_status partition_load_add(struct gm_market *market, void *ctx, struct gm_error *err)
 {
     const struct gm_message request = {.type = GM_MESSAGE_LOAD_ASK};
     struct loads *loads = ctx;
@@ -177,7 +178,7 @@ enum gm_status gm_market_pay_prospect_get(struct gm_market *market, struct gm_pr
 {
     struct loads loads = {.measured_ms = 0};
     GM_TRY(terms_get(market, out, err));
-    const enum gm_status status = partitions_ask(market, load_add, &loads, err);
+    const enum gm_status status = partitions_ask(market, partition_load_add, &loads, err);
     out->has_load = status == GM_OK;
     out->load = loads.sum;
     if (out->has_load && loads.measured_ms > 0)
@@ -185,7 +186,7 @@ enum gm_status gm_market_pay_prospect_get(struct gm_market *market, struct gm_pr
     return status == GM_UNSUPPORTED ? GM_OK : status;
 }
 
-double gm_prospect_hour_nano(const struct gm_prospect *prospect, uint64_t flops_per_s)
+double gm_prospect_hourly_pay_nano(const struct gm_prospect *prospect, uint64_t flops_per_s)
 {
     const double yield = prospect->load.yield_ppm != 0 ? (double)prospect->load.yield_ppm / PPM : 1;
     const double kept = (double)prospect->fee_ppm < PPM ? 1 - (double)prospect->fee_ppm / PPM : 0;

@@ -18,8 +18,8 @@ struct gm_earned {
 
 /* Sums the key's earnings over all partitions, and fails unless each one answers. The client may be
    connected to another partition afterwards. */
-enum gm_status gm_market_earned(struct gm_market *market, const struct gm_key_public *key,
-                                struct gm_earned *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_earnings_get(struct gm_market *market, const struct gm_key_public *key,
+                                      struct gm_earned *out, struct gm_error *err) GM_MUST_USE;
 /* Returns the earnings in one time span, where `series` is an index into gm_income_series. */
 uint64_t gm_earned_series_nano(const struct gm_earned *earned, size_t series);
 /* Returns the earnings after the operator's fee, including the fee still due on pay in escrow. */
@@ -37,6 +37,6 @@ enum gm_status gm_market_pay_prospect_get(struct gm_market *market, struct gm_pr
 /* Returns the pay after the fee for an hour at full load, for a device that benchmarks at
    `flops_per_s`. It is an upper bound unless the broker has measured what share of their benchmarks
    devices achieve. */
-double gm_prospect_hour_nano(const struct gm_prospect *prospect, uint64_t flops_per_s);
+double gm_prospect_hourly_pay_nano(const struct gm_prospect *prospect, uint64_t flops_per_s);
 
 #endif

@@ -15,7 +15,7 @@ static bool is_word_separator(char c)
 }
 
 /* Copies the next word, truncated to the size of an address. Returns false if there is none. */
-static bool word_take(const char **at, char word[static GM_ADDRESSES_CHARS])
+static bool next_word_read(const char **at, char word[static GM_ADDRESSES_CHARS])
 {
     while (**at != '\0' && is_word_separator(**at))
         ++*at;
@@ -37,7 +37,7 @@ enum gm_status gm_join_line_parse(const char *line, struct gm_join_line *out, st
     uint8_t bytes[GM_KEY_SIZE];
     bool invited = false;
     *out = (struct gm_join_line){.address = ""};
-    for (const char *at = line; word_take(&at, word);) {
+    for (const char *at = line; next_word_read(&at, word);) {
         if (gm_hex_decode(bytes, GM_KEY_SIZE, word))
             memcpy(hex, word, sizeof hex);
         if (invited && gm_hex_decode(bytes, GM_ID_BYTES, word))
@@ -72,7 +72,7 @@ static enum gm_status invitation_redeem(struct gm_market *market, const struct g
                                         struct gm_error *err)
 {
     char text[GM_ERROR_TEXT_SIZE];
-    GM_TRY(gm_market_redeem(market, line->invitation, name, &out->member, err));
+    GM_TRY(gm_market_invitation_redeem(market, line->invitation, name, &out->member, err));
     if (name == NULL || strcmp(name, out->member.name) == 0 || market->tell == NULL)
         return GM_OK;
     (void)snprintf(text, sizeof text,

@@ -23,9 +23,9 @@ static enum gm_status old_broker_explain(enum gm_status status, const char *what
                         "the broker is too old for %s: its operator has to update gradmill", what);
 }
 
-enum gm_status gm_market_members_ask(struct gm_market *market, const struct gm_message *request,
-                                     enum gm_message_type expected, struct gm_reply *reply,
-                                     struct gm_error *err)
+enum gm_status gm_market_members_request(struct gm_market *market, const struct gm_message *request,
+                                         enum gm_message_type expected, struct gm_reply *reply,
+                                         struct gm_error *err)
 {
     const struct gm_transfer *transfer = &market->transfer;
     enum gm_status status =
@@ -53,7 +53,7 @@ static enum gm_status member_find(struct gm_market *market, const char *text,
     struct gm_reply reply;
     json_t *rows;
     int line;
-    GM_TRY(gm_market_members_ask(market, &request, GM_MESSAGE_LISTING, &reply, err));
+    GM_TRY(gm_market_members_request(market, &request, GM_MESSAGE_LISTING, &reply, err));
     enum gm_status status =
         gm_json_decode(reply.message.listing.rows, 0, GM_LISTING_BYTES_MAX, &rows, &line, err);
     const char *hex = json_string_value(json_object_get(json_array_get(rows, 0), "key"));
@@ -76,8 +76,9 @@ enum gm_status gm_market_key_find(struct gm_market *market, const char *text,
                               text);
 }
 
-enum gm_status gm_market_redeem(struct gm_market *market, const char *code_hex, const char *name,
-                                struct gm_member_view *out, struct gm_error *err)
+enum gm_status gm_market_invitation_redeem(struct gm_market *market, const char *code_hex,
+                                           const char *name, struct gm_member_view *out,
+                                           struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_REDEEM};
     struct gm_reply reply;
@@ -85,7 +86,7 @@ enum gm_status gm_market_redeem(struct gm_market *market, const char *code_hex, 
         return gm_error_set(err, GM_USAGE,
                             "the invitation's code must be 32 hex digits: copy the whole line");
     request.redeem.name = gm_message_text(name == NULL ? "" : name);
-    GM_TRY(gm_market_members_ask(market, &request, GM_MESSAGE_REDEEMED, &reply, err));
+    GM_TRY(gm_market_members_request(market, &request, GM_MESSAGE_REDEEMED, &reply, err));
     const struct gm_msg_redeemed *member = &reply.message.redeemed;
     *out = (struct gm_member_view){.key = market->key.public_key, .roles = member->roles};
     text_copy(out->name, sizeof out->name, member->name);
@@ -149,7 +150,7 @@ enum gm_status gm_market_workers_save(struct gm_market *market,
     return status;
 }
 
-enum gm_status gm_moved_job_is_unrestricted(const char *dir, struct gm_error *err)
+enum gm_status gm_moved_job_workers_check(const char *dir, struct gm_error *err)
 {
     char *path = gm_path_join(dir, WORKERS_FILE);
     enum gm_status status = GM_OK;

@@ -16,14 +16,15 @@ struct gm_member_view {
    may be NULL, and a name in the invitation takes precedence. GM_USAGE: the code is not 32 hex
    digits. GM_REFUSED: the invitation is unknown, expired, used up or revoked, or the key is banned.
    GM_EXISTS: another member has that name. GM_UNSUPPORTED: the broker is too old. */
-enum gm_status gm_market_redeem(struct gm_market *market, const char *code_hex, const char *name,
-                                struct gm_member_view *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_invitation_redeem(struct gm_market *market, const char *code_hex,
+                                           const char *name, struct gm_member_view *out,
+                                           struct gm_error *err) GM_MUST_USE;
 
 /* Sends a request about members, and retries it at the partition that stores them if the current
    one does not. */
-enum gm_status gm_market_members_ask(struct gm_market *market, const struct gm_message *request,
-                                     enum gm_message_type expected, struct gm_reply *reply,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_members_request(struct gm_market *market, const struct gm_message *request,
+                                         enum gm_message_type expected, struct gm_reply *reply,
+                                         struct gm_error *err) GM_MUST_USE;
 
 /* Resolves `text` to a public key. It may be a key file or 64 hex digits; the operator may also
    give a member's name or a prefix of its key. */
@@ -45,6 +46,6 @@ enum gm_status gm_market_workers_save(struct gm_market *market,
                                       struct gm_error *err) GM_MUST_USE;
 /* Returns GM_USAGE if the job saved in `dir` was restricted to certain workers. The user must name
    them again, since names and groups mean other keys at another broker. */
-enum gm_status gm_moved_job_is_unrestricted(const char *dir, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_moved_job_workers_check(const char *dir, struct gm_error *err) GM_MUST_USE;
 
 #endif

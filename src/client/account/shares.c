@@ -27,8 +27,8 @@ enum gm_status gm_market_priority_set(struct gm_market *market,
     return GM_OK;
 }
 
-static enum gm_status partition_visit(struct gm_market *market, gm_share_visit visit, void *ctx,
-                                      struct gm_error *err)
+static enum gm_status partition_shares_visit(struct gm_market *market, gm_share_visit visit,
+                                             void *ctx, struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_SHARE_ASK};
     enum gm_status status = GM_OK;
@@ -47,11 +47,11 @@ static enum gm_status partition_visit(struct gm_market *market, gm_share_visit v
     return status;
 }
 
-enum gm_status gm_market_shares(struct gm_market *market, gm_share_visit visit, void *ctx,
-                                struct gm_error *err)
+enum gm_status gm_market_fair_shares_visit(struct gm_market *market, gm_share_visit visit,
+                                           void *ctx, struct gm_error *err)
 {
     struct gm_market_tour tour = {0};
     while (gm_market_tour_next(market, &tour))
-        GM_TRY(partition_visit(market, visit, ctx, err));
+        GM_TRY(partition_shares_visit(market, visit, ctx, err));
     return gm_market_tour_end(&tour, err);
 }

@@ -12,7 +12,7 @@ enum gm_status gm_market_priority_set(struct gm_market *market,
    is the operator. `partition` is 0 if there is only one. `share` is valid only during the call. */
 typedef enum gm_status (*gm_share_visit)(void *ctx, const struct gm_msg_share *share,
                                          uint32_t partition, struct gm_error *err);
-enum gm_status gm_market_shares(struct gm_market *market, gm_share_visit visit, void *ctx,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_fair_shares_visit(struct gm_market *market, gm_share_visit visit,
+                                           void *ctx, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -85,9 +85,9 @@ struct column {
     uint64_t batch, head, j;
 };
 
-static void each_column(const struct gm_case *c, double *const *in, double *const *out,
-                        void (*run)(const struct gm_case *c, const struct column *x,
-                                    double *const *in, double *const *out))
+static void each_column_run(const struct gm_case *c, double *const *in, double *const *out,
+                            void (*run)(const struct gm_case *c, const struct column *x,
+                                        double *const *in, double *const *out))
 {
     const uint64_t *v = c->inputs[2].desc.dims;
     struct column x = {.t_count = v[1],
@@ -128,8 +128,8 @@ static uint64_t state_at(const struct column *x, uint64_t count, uint64_t number
            x->j;
 }
 
-static void forward(const struct gm_case *c, const struct column *x, double *const *in,
-                    double *const *out)
+static void column_forward_pass(const struct gm_case *c, const struct column *x, double *const *in,
+                                double *const *out)
 {
     double s[DIM_MAX] = {0};
     EACH(i, x->key_dim) s[i] = c->input_count > 5 ? in[5][state_at(x, 1, 0, i)] : 0;
@@ -229,21 +229,21 @@ static void grad_gates(const struct gm_case *c, const struct column *x, double *
 
 void gm_reference_delta_rule(const struct gm_case *c, double *const *in, double *const *out)
 {
-    each_column(c, in, out, forward);
+    each_column_run(c, in, out, column_forward_pass);
 }
 
 void gm_reference_delta_rule_grad_v(const struct gm_case *c, double *const *in, double *const *out)
 {
-    each_column(c, in, out, grad_v);
+    each_column_run(c, in, out, grad_v);
 }
 
 void gm_reference_delta_rule_grad_qk(const struct gm_case *c, double *const *in, double *const *out)
 {
-    each_column(c, in, out, grad_qk);
+    each_column_run(c, in, out, grad_qk);
 }
 
 void gm_reference_delta_rule_grad_gates(const struct gm_case *c, double *const *in,
                                         double *const *out)
 {
-    each_column(c, in, out, grad_gates);
+    each_column_run(c, in, out, grad_gates);
 }

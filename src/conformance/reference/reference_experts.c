@@ -15,7 +15,7 @@ static uint64_t logit_rank(const double *x, uint64_t experts, uint64_t e)
     return place;
 }
 
-static double probability(const struct gm_case *c, const double *x, uint64_t e)
+static double routing_probability(const struct gm_case *c, const double *x, uint64_t e)
 {
     const uint64_t experts = gm_tensor_cols(&c->inputs[0].desc);
     const uint64_t counted = c->attrs[1] != 0 ? experts : c->attrs[0];
@@ -33,7 +33,7 @@ void gm_reference_route(const struct gm_case *c, double *const *in, double *cons
         const uint64_t place = logit_rank(in[0] + row * experts, experts, e);
         if (place >= k)
             continue;
-        out[0][row * k + place] = probability(c, in[0] + row * experts, e);
+        out[0][row * k + place] = routing_probability(c, in[0] + row * experts, e);
         out[1][row * k + place] = (double)e;
     }
 }
@@ -47,10 +47,10 @@ void gm_reference_route_grad(const struct gm_case *c, double *const *in, double 
         for (uint64_t e = 0; e < experts; e++) {
             const uint64_t place = logit_rank(x, experts, e);
             dx[e] = place < k ? in[1][row * k + place] : 0;
-            mean += place < k ? dx[e] * probability(c, x, e) : 0;
+            mean += place < k ? dx[e] * routing_probability(c, x, e) : 0;
         }
         for (uint64_t e = 0; e < experts; e++)
-            dx[e] = probability(c, x, e) * (dx[e] - mean);
+            dx[e] = routing_probability(c, x, e) * (dx[e] - mean);
     }
 }
 

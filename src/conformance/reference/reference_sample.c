@@ -35,7 +35,7 @@ void gm_reference_sample(const struct gm_case *c, double *const *in, double *con
     }
 }
 
-static bool is_end(const double *head, double token)
+static bool is_end_token(const double *head, double token)
 {
     for (uint32_t i = GM_PROMPT_ENDS; i < GM_PROMPT_HEAD; i++) {
         if (head[i] == token)
@@ -56,7 +56,7 @@ void gm_reference_answer_rows(const struct gm_case *c, double *const *in, double
         const double token = made <= 0 ? prompt[t] : t > 0 ? in[1][at - 1] : NONE;
         const bool samples = head[GM_PROMPT_COUNT] > 0 && made >= 0 &&
                              made < fmin(head[GM_PROMPT_TOKENS_MAX], (double)c->attrs[1]) &&
-                             (made == 0 || (token < vocab && !is_end(head, token)));
+                             (made == 0 || (token < vocab && !is_end_token(head, token)));
         const double target = made < 0 ? prompt[t + 1] : samples ? in[1][at] : NONE;
         out[0][at] = token < vocab ? token : prompt[0] < vocab ? prompt[0] : 0;
         out[1][at] = target < vocab ? target : NONE;

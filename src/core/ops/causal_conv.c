@@ -70,7 +70,7 @@ static uint64_t flops_grad_w(const struct gm_op_call *call, const struct gm_tens
     return gm_rule_cost(2, gm_tensor_count(&call->inputs[X]), gm_tensor_cols(&outputs[0]), 1);
 }
 
-static enum gm_status differentiate(struct gm_grad *grad, struct gm_error *err)
+static enum gm_status gradient_nodes_add(struct gm_grad *grad, struct gm_error *err)
 {
     const gm_value *in = grad->node->inputs;
     gm_value dy = grad->output_gradients[0];
@@ -98,7 +98,7 @@ const struct gm_op_desc gm_op_desc_causal_conv = {
     .output_count = 2,
     .infer = infer_conv,
     .flops = flops_conv,
-    .grad = differentiate,
+    .grad = gradient_nodes_add,
 };
 
 const struct gm_op_desc gm_op_desc_causal_conv_grad_x = {

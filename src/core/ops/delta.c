@@ -56,8 +56,8 @@ static struct gm_tensor_desc checkpoints_desc(const struct gm_op_call *call)
     return gm_tensor_desc_make(GM_DTYPE_F32, 4, dims);
 }
 
-static enum gm_status infer_rule(const struct gm_op_call *call, struct gm_tensor_desc *outputs,
-                                 struct gm_error *err)
+static enum gm_status infer_delta_rule(const struct gm_op_call *call,
+                                       struct gm_tensor_desc *outputs, struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_delta_rule;
     GM_TRY(shared_inputs_check(desc, call, err));
@@ -150,7 +150,7 @@ static gm_value gate_factors_add(const struct gm_grad *grad)
     return gm_rule_node2(grad, GM_OP_CONCAT_COLS, decays, betas, NULL);
 }
 
-static enum gm_status differentiate(struct gm_grad *grad, struct gm_error *err)
+static enum gm_status gradient_nodes_add(struct gm_grad *grad, struct gm_error *err)
 {
     const gm_value *in = grad->node->inputs;
     const uint64_t *attrs = grad->node->attrs;
@@ -190,9 +190,9 @@ const struct gm_op_desc gm_op_desc_delta_rule = {
     .attr_count = 2,
     .attrs = {{"heads", GM_ATTR_U64, 1 << 16}, {"key_heads", GM_ATTR_U64, 1 << 16}},
     .heavy = true,
-    .infer = infer_rule,
+    .infer = infer_delta_rule,
     .flops = flops_scan,
-    .grad = differentiate,
+    .grad = gradient_nodes_add,
 };
 
 const struct gm_op_desc gm_op_desc_delta_rule_grad_v = {

@@ -22,7 +22,7 @@ static enum gm_status infer_grad(const struct gm_op_call *call, struct gm_tensor
     return GM_OK;
 }
 
-static enum gm_status differentiate(struct gm_grad *grad, struct gm_error *err)
+static enum gm_status gradient_nodes_add(struct gm_grad *grad, struct gm_error *err)
 {
     GM_TRY(gm_rule_first_output_only(grad, err));
     grad->input_gradients[0] = gm_rule_node2(grad, GM_OP_SOFTMAX_GRAD, gm_rule_output(grad, 0),
@@ -42,7 +42,7 @@ const struct gm_op_desc gm_op_desc_softmax = {
     .attrs = {{"log", GM_ATTR_U64, 1}},
     .infer = infer_softmax,
     .flops = gm_rule_flops_passes,
-    .grad = differentiate,
+    .grad = gradient_nodes_add,
 };
 
 const struct gm_op_desc gm_op_desc_softmax_grad = {

@@ -36,7 +36,7 @@ _Static_assert((BLOCK + 1) * HEAD_LISTS < PERIOD && GM_PROMPT_COUNT == 0,
                "the other lists lie in the words that are dropped");
 
 /* Returns the offset of the list's block within each PERIOD words of the interleaved "y". */
-static uint64_t block_start(enum list list)
+static uint64_t list_block_offset(enum list list)
 {
     return (uint64_t)(HEAD_LISTS - 1 - list) * (BLOCK + 1);
 }
@@ -53,29 +53,29 @@ uint64_t gm_packed_x_words(const struct gm_packed_shape *shape)
     return (uint64_t)shape->rows * shape->length;
 }
 
-uint64_t gm_packed_y_words(const struct gm_packed_shape *shape)
+uint64_t gm_packed_y_word_count(const struct gm_packed_shape *shape)
 {
     if (shape->distinct > 0)
         return list_start(shape, REACHES) + gm_packed_x_words(shape);
     return shape->head == 0 ? gm_packed_x_words(shape) : (uint64_t)(shape->head / BLOCK) * PERIOD;
 }
 
-uint64_t gm_packed_computed_tokens(const struct gm_packed_shape *shape)
+uint64_t gm_packed_layer_token_count(const struct gm_packed_shape *shape)
 {
     return shape->distinct > 0 ? shape->distinct : gm_packed_x_words(shape);
 }
 
 /* Extracting an interleaved list from "y" adds one block of unused entries. */
-uint64_t gm_packed_head_tokens(const struct gm_packed_shape *shape)
+uint64_t gm_packed_head_token_count(const struct gm_packed_shape *shape)
 {
     if (shape->head == 0)
-        return gm_packed_computed_tokens(shape);
+        return gm_packed_layer_token_count(shape);
     return (uint64_t)shape->head + (shape->distinct > 0 ? 0 : BLOCK);
 }
 
 /* ---- writing ---- */
 
-static uint8_t *x_at(const struct gm_packed_writer *writer, uint64_t position)
+static uint8_t *input_word_at(const struct gm_packed_writer *writer, uint64_t position)
 {
     return writer->x + WORD_BYTES * position;
 }
@@ -84,7 +84,7 @@ static uint8_t *entry_at(const struct gm_packed_writer *writer, enum list list, 
 {
     const uint64_t word = writer->shape->distinct > 0
                               ? list_start(writer->shape, list) + entry
-                              : entry / BLOCK * PERIOD + block_start(list) + entry % BLOCK;
+                              : entry / BLOCK * PERIOD + list_block_offset(list) + entry % BLOCK;
     return writer->y + WORD_BYTES * word;
 }
 
@@ -102,12 +102,12 @@ static void counts_write(const struct gm_packed_writer *writer)
 
 /* Points the padding at many different tokens. Padding only adds zeros to a token's gradient, but a
    GPU does all additions for one token serially. */
-static void padding_scatter(const struct gm_packed_writer *writer)
+static void padding_indices_spread(const struct gm_packed_writer *writer)
 {
     const uint64_t words = gm_packed_x_words(writer->shape), distinct = writer->shape->distinct;
     assert(words > 0);
     for (uint64_t i = 0; i < words; i++)
-        gm_store_u32(x_at(writer, i), BEGINS | (uint32_t)(i % distinct));
+        gm_store_u32(input_word_at(writer, i), BEGINS | (uint32_t)(i % distinct));
     for (uint64_t i = 0; i < distinct; i++)
         gm_store_u32(entry_at(writer, ORIGINS, i), (uint32_t)(i % words));
 }
@@ -119,11 +119,11 @@ struct gm_packed_writer gm_packed_writer_begin(const struct gm_packed_shape *sha
     assert(shape->head > 0 || shape->distinct == 0);
     for (uint64_t i = 0; i < gm_packed_x_words(shape); i++)
         gm_store_u32(x + WORD_BYTES * i, BEGINS);
-    memset(y, shape->head == 0 ? 0xff : 0, WORD_BYTES * gm_packed_y_words(shape));
+    memset(y, shape->head == 0 ? 0xff : 0, WORD_BYTES * gm_packed_y_word_count(shape));
     for (uint32_t entry = 0; entry < shape->head; entry++)
         gm_store_u32(entry_at(&writer, TARGETS, entry), NO_TARGET);
     if (shape->distinct > 0)
-        padding_scatter(&writer);
+        padding_indices_spread(&writer);
     else
         counts_write(&writer);
     return writer;
@@ -136,7 +136,8 @@ static uint32_t distinct_token_index(struct gm_packed_writer *writer,
                                      uint32_t id)
 {
     if (offset < sequence->common) {
-        const uint32_t number = gm_load_u32(x_at(writer, sequence->like + offset)) & ~BEGINS;
+        const uint32_t number =
+            gm_load_u32(input_word_at(writer, sequence->like + offset)) & ~BEGINS;
         assert(gm_load_u32(entry_at(writer, IDS, number)) == id &&
                gm_load_u32(entry_at(writer, OFFSETS, number)) == offset);
         return number;
@@ -171,7 +172,7 @@ void gm_packed_writer_add(struct gm_packed_writer *writer,
         const uint32_t position = sequence->position + i;
         const uint32_t id = gm_load_u32(sequence->tokens + (size_t)WORD_BYTES * i);
         const uint32_t word = shares ? distinct_token_index(writer, sequence, i, id) : id;
-        gm_store_u32(x_at(writer, position), i == 0 ? word | BEGINS : word);
+        gm_store_u32(input_word_at(writer, position), i == 0 ? word | BEGINS : word);
         target_add(writer, shares ? word : position,
                    gm_load_u32(sequence->targets + (size_t)WORD_BYTES * i));
     }
@@ -202,7 +203,7 @@ static gm_value concat_node(struct gm_builder *builder, gm_value left, gm_value 
 }
 
 /* Returns the argmax of each row of x, or x's width where all numbers are below 1/2. */
-static gm_value column_find(struct gm_builder *builder, gm_value x, uint64_t rows)
+static gm_value row_argmax_node(struct gm_builder *builder, gm_value x, uint64_t rows)
 {
     x = concat_node(builder, x, fill_node(builder, 0.5F, rows, 1));
     return gm_builder_node(builder, GM_OP_ARGMAX, 1, &x, NULL, 0, NULL);
@@ -215,7 +216,7 @@ static gm_value blocks_extract(struct gm_builder *builder, gm_value words, uint6
 {
     /* This builds the constant size + 1, the count that answer_rows needs before the first
        block. */
-    gm_value front = column_find(builder, fill_node(builder, 0, 1, size + 1), 1);
+    gm_value front = row_argmax_node(builder, fill_node(builder, 0, 1, size + 1), 1);
     front = concat_node(builder, front, zeros_node(builder, SKIPPED - start - 1));
     gm_value inputs[2];
     inputs[0] = reshape_node(builder, concat_node(builder, front, words), count, SKIPPED + size);
@@ -230,12 +231,13 @@ static gm_value list_extract(struct gm_builder *builder, const struct gm_packed_
 {
     if (shape->distinct > 0) {
         const uint64_t end =
-            list < REACHES ? list_start(shape, list + 1) : gm_packed_y_words(shape);
+            list < REACHES ? list_start(shape, list + 1) : gm_packed_y_word_count(shape);
         const uint64_t range[] = {list_start(shape, list), end - list_start(shape, list)};
         return gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &y, range, 0, NULL);
     }
-    y = concat_node(builder, y, zeros_node(builder, block_start(list) + BLOCK));
-    return blocks_extract(builder, y, block_start(list), shape->head / BLOCK + 1, BLOCK, INT32_MAX);
+    y = concat_node(builder, y, zeros_node(builder, list_block_offset(list) + BLOCK));
+    return blocks_extract(builder, y, list_block_offset(list), shape->head / BLOCK + 1, BLOCK,
+                          INT32_MAX);
 }
 
 static gm_value field_add(struct gm_builder *builder, const char *name, uint64_t rows,
@@ -249,7 +251,7 @@ static struct gm_packed_inputs fields_read(struct gm_builder *builder,
                                            const struct gm_packed_shape *shape, gm_value x,
                                            gm_value y)
 {
-    const uint64_t y_words = gm_packed_y_words(shape);
+    const uint64_t y_words = gm_packed_y_word_count(shape);
     y = gm_builder_node(builder, GM_OP_RESHAPE, 1, &y, NULL, 1, &y_words);
     struct gm_packed_inputs inputs = {.x = reshape_node(builder, x, shape->rows, shape->length),
                                       .targets = y,
@@ -283,14 +285,15 @@ struct gm_packed_inputs gm_packed_inputs_add(struct gm_builder *builder,
                                              const struct gm_packed_shape *shape)
 {
     const gm_value x = field_add(builder, "x", 1, gm_packed_x_words(shape));
-    return fields_read(builder, shape, x, field_add(builder, "y", 1, gm_packed_y_words(shape)));
+    return fields_read(builder, shape, x,
+                       field_add(builder, "y", 1, gm_packed_y_word_count(shape)));
 }
 
 struct gm_packed_inputs gm_packed_blocks_add(struct gm_builder *builder,
                                              const struct gm_packed_shape *shape)
 {
     const gm_value x = field_add(builder, "x", gm_packed_x_words(shape) / BLOCK, BLOCK);
-    const gm_value y = field_add(builder, "y", gm_packed_y_words(shape) / BLOCK, BLOCK);
+    const gm_value y = field_add(builder, "y", gm_packed_y_word_count(shape) / BLOCK, BLOCK);
     return fields_read(builder, shape, x, y);
 }
 
@@ -303,14 +306,15 @@ bool gm_packed_shares_prefixes(const struct gm_program *program)
 }
 
 /* A pair's slot is unused if no entry of `sequences` refers to its second sequence. */
-gm_value gm_packed_pair_targets(struct gm_builder *builder, const struct gm_packed_shape *shape,
-                                gm_value sequences)
+gm_value gm_packed_pair_targets_build(struct gm_builder *builder,
+                                      const struct gm_packed_shape *shape, gm_value sequences)
 {
     const uint64_t pairs = shape->pairs;
-    const gm_value inputs[] = {sequences, fill_node(builder, 1, gm_packed_head_tokens(shape), 1)};
+    const gm_value inputs[] = {sequences,
+                               fill_node(builder, 1, gm_packed_head_token_count(shape), 1)};
     gm_value named =
         gm_builder_node(builder, GM_OP_EMBEDDING_GRAD, 2, inputs, (uint64_t[]){2 * pairs}, 0, NULL);
     named = reshape_node(builder, named, pairs, 2);
     named = gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &named, (uint64_t[]){1, 1}, 0, NULL);
-    return blocks_extract(builder, column_find(builder, named, pairs), 0, 1, pairs, 1);
+    return blocks_extract(builder, row_argmax_node(builder, named, pairs), 0, 1, pairs, 1);
 }

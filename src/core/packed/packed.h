@@ -29,10 +29,10 @@ struct gm_packed_shape {
 };
 
 uint64_t gm_packed_x_words(const struct gm_packed_shape *shape);
-uint64_t gm_packed_y_words(const struct gm_packed_shape *shape);
+uint64_t gm_packed_y_word_count(const struct gm_packed_shape *shape);
 /* These return how many tokens pass through the layers, and through the head, including padding. */
-uint64_t gm_packed_computed_tokens(const struct gm_packed_shape *shape);
-uint64_t gm_packed_head_tokens(const struct gm_packed_shape *shape);
+uint64_t gm_packed_layer_token_count(const struct gm_packed_shape *shape);
+uint64_t gm_packed_head_token_count(const struct gm_packed_shape *shape);
 
 /* ---- writing ---- */
 
@@ -65,8 +65,8 @@ void gm_packed_writer_add(struct gm_packed_writer *writer,
    GM_VALUE_NONE. */
 struct gm_packed_inputs {
     gm_value x; /* u32 (rows, length) */
-    /* Each is a u32 vector of gm_packed_head_tokens entries. `positions` indexes the tokens that
-       pass through the layers. */
+    /* Each is a u32 vector of gm_packed_head_token_count entries. `positions` indexes the tokens
+       that pass through the layers. */
     gm_value targets, positions, sequences;
     /* These are u32 (1, distinct): each distinct token's id, its position in its sequence, and its
        first position in "x". */
@@ -89,7 +89,7 @@ struct gm_packed_inputs gm_packed_blocks_add(struct gm_builder *builder,
 bool gm_packed_shares_prefixes(const struct gm_program *program);
 /* Returns a u32 vector of shape->pairs targets: 0 for each preference pair that the task contains,
    and "no target" for the unused slots. */
-gm_value gm_packed_pair_targets(struct gm_builder *builder, const struct gm_packed_shape *shape,
-                                gm_value sequences);
+gm_value gm_packed_pair_targets_build(struct gm_builder *builder,
+                                      const struct gm_packed_shape *shape, gm_value sequences);
 
 #endif

@@ -162,8 +162,8 @@ static uint64_t file_fingerprint(const struct gm_file_info *info)
     return gm_load_u64(gm_blake3(facts, sizeof facts).bytes);
 }
 
-static void file_adopt(const struct scan *scan, struct gm_file *opened, const char *file,
-                       const struct gm_hash *name, bool pack)
+static void file_verify_and_register(const struct scan *scan, struct gm_file *opened,
+                                     const char *file, const struct gm_hash *name, bool pack)
 {
     struct gm_blob_store *store = scan->store;
     uint64_t *rejected = &store->rejected[name->bytes[0]];
@@ -213,7 +213,7 @@ static enum gm_status file_scan(const struct scan *scan, const char *file)
     if (status == GM_NOT_FOUND)
         return GM_OK;
     if (status == GM_OK)
-        file_adopt(scan, opened, file, &name, pack);
+        file_verify_and_register(scan, opened, file, &name, pack);
     else if (scan->err != NULL)
         *scan->err = why;
     gm_file_close(&opened);
@@ -304,7 +304,7 @@ static enum gm_status replaced_folder_switch(const struct scan *scan)
         !gm_file_id_equal(now.id, old.id) && !is_receiving(store)) {
         status = old.name_count == 0 ? GM_OK : folder_files_visit(scan, file_migrate);
         if (status == GM_OK && !is_stopped(scan))
-            status = gm_dir_redirect(store->dir, named, scan->err);
+            status = gm_dir_handle_retarget(store->dir, named, scan->err);
     }
     (void)pthread_mutex_unlock(&store->naming);
     gm_dir_close(&named);

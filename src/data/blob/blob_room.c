@@ -7,7 +7,7 @@ enum gm_status gm_blob_store_room(struct gm_blob_store *store, uint64_t *size_by
                                   struct gm_error *err)
 {
     struct gm_disk disk;
-    const enum gm_status status = gm_dir_writable_disk(store->dir, &disk, err);
+    const enum gm_status status = gm_dir_writable_disk_space(store->dir, &disk, err);
     GM_TRY(gm_error_reword(err, status, store->folder, "cannot write"));
     (void)pthread_mutex_lock(&store->lock);
     /* Some network file systems report no size. */
@@ -31,7 +31,7 @@ enum gm_status gm_blob_store_recreate(struct gm_blob_store *store, bool *deleted
         return GM_OK;
     GM_TRY(gm_dir_make(store->folder, 0755, err));
     GM_TRY(gm_dir_open(store->folder, &made, err));
-    const enum gm_status status = gm_dir_redirect(store->dir, made, err);
+    const enum gm_status status = gm_dir_handle_retarget(store->dir, made, err);
     gm_dir_close(&made);
     return status;
 }

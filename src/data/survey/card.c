@@ -109,7 +109,7 @@ static bool entries_read(const char *text, json_t *entries)
             field = OTHER;
         } else if (token == KEY) {
             /* A split may also be the key of its paths, as in "test: b.csv". */
-            const bool named = gm_listing_split_named(in.word) != GM_USE_NONE;
+            const bool named = gm_listing_split_from_name(in.word) != GM_USE_NONE;
             field = strcmp(in.word, "data_dir") == 0        ? DATA_DIR
                     : strcmp(in.word, "split") == 0         ? SPLIT
                     : strcmp(in.word, "path") == 0 || named ? PATH
@@ -174,7 +174,7 @@ static const char *split_of(const json_t *entries, const char *name, bool held)
         const char *split = json_string_value(json_object_get(entry, "split"));
         const char *folder =
             json_string_value(json_object_get(json_object_get(entry, "config"), "data_dir"));
-        if (split == NULL || (gm_listing_split_named(split) > GM_USE_TRAINING) != held)
+        if (split == NULL || (gm_listing_split_from_name(split) > GM_USE_TRAINING) != held)
             continue;
         for (size_t k = 0; k < json_array_size(paths); k++) {
             if (path_matches(folder, json_string_value(json_array_get(paths, k)), name))

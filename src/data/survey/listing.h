@@ -35,11 +35,11 @@ static inline bool word_is(const char *word, size_t size, const char *wanted)
 }
 
 /* Applies list->choice, the user's config and split, to the uses that the files' names suggest. */
-enum gm_status gm_listing_choose(struct listing *list, struct gm_split_survey *out,
-                                 struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_listing_splits_choose(struct listing *list, struct gm_split_survey *out,
+                                        struct gm_error *err) GM_MUST_USE;
 
 /* Returns the use (training, validation or test) that a split's name implies, or GM_USE_NONE. */
-enum gm_file_use gm_listing_split_named(const char *name);
+enum gm_file_use gm_listing_split_from_name(const char *name);
 
 /* Returns GM_USAGE if a training file is one that a dataset card (README.md) assigns to a held-out
    split. It reads the cards among the files, in `root`, and in the nearest folders above it. */

@@ -35,7 +35,7 @@ static void config_write(const char *name, const char *end, char out[static GM_S
 
 /* Returns the file's config and split. If its path names no split, its stem serves as the split's
    name. */
-static struct variant variant_of(const struct file *file)
+static struct variant file_config_and_split(const struct file *file)
 {
     struct variant out = {{0}, {0}, {0}};
     const bool named = file->split != GM_USE_NONE;
@@ -69,15 +69,15 @@ static bool is_candidate_split(const struct file *file, enum gm_file_use use)
 
 /* Appends "a, b, c": the configs or splits of the files of this use, or of all for GM_USE_NONE.
    Returns whether there are several. */
-static bool names_list(const struct listing *list, enum gm_file_use use, bool configs,
-                       char out[static 2 * GM_SPLIT_NAME_CHARS])
+static bool config_or_split_names_list(const struct listing *list, enum gm_file_use use,
+                                       bool configs, char out[static 2 * GM_SPLIT_NAME_CHARS])
 {
     char seen[4 * GM_SPLIT_NAME_CHARS] = "\n", line[GM_SPLIT_NAME_CHARS + 2];
     size_t count = 0;
     for (const struct file *file = list->files; file < list->files + list->count; file++) {
         if (use != GM_USE_NONE ? !is_candidate_split(file, use) : !file->has_records)
             continue;
-        const struct variant variant = variant_of(file);
+        const struct variant variant = file_config_and_split(file);
         const char *name = !configs                    ? variant.split
                            : variant.config[0] != '\0' ? variant.config
                                                        : ".";
@@ -96,7 +96,7 @@ static bool names_list(const struct listing *list, enum gm_file_use use, bool co
 
 static bool is_named(const struct file *file, bool config, const char *name)
 {
-    const struct variant variant = variant_of(file);
+    const struct variant variant = file_config_and_split(file);
     const char *own = !config ? variant.split : variant.config[0] != '\0' ? variant.config : ".";
     const char *last = gm_path_name(file->name);
     const bool stem = !config && word_is(last, (size_t)(file->extension - last), name);
@@ -112,7 +112,7 @@ static enum gm_status user_choice_apply(struct listing *list, bool config, struc
     bool found = false;
     if (name == NULL)
         return GM_OK;
-    (void)names_list(list, GM_USE_NONE, config, names);
+    (void)config_or_split_names_list(list, GM_USE_NONE, config, names);
     for (struct file *file = list->files; file < list->files + list->count; file++) {
         const bool is = is_named(file, config, name);
         found |= is;
@@ -134,7 +134,7 @@ static enum gm_status ambiguous_splits_refuse(const struct listing *list, enum g
 {
     for (int configs = 1; configs >= 0; configs--) {
         char names[2 * GM_SPLIT_NAME_CHARS] = "";
-        if (names_list(list, use, configs, names))
+        if (config_or_split_names_list(list, use, configs, names))
             return gm_error_set(err, GM_USAGE,
                                 "%.120s has several %s: %s; choose one with %s, or join them with "
                                 "a pattern that matches no other split",
@@ -160,7 +160,7 @@ static void matching_split_keep(struct listing *list, enum gm_file_use use,
     struct variant best = {{0}, {0}, {0}};
     int most = -1;
     for (const struct file *file = list->files; file < list->files + list->count; file++) {
-        const struct variant own = variant_of(file);
+        const struct variant own = file_config_and_split(file);
         const int likeness =
             2 * (strcmp(own.config, leader->config) == 0) + (strcmp(own.rest, leader->rest) == 0);
         if (is_candidate_split(file, use) && likeness > most) {
@@ -169,7 +169,7 @@ static void matching_split_keep(struct listing *list, enum gm_file_use use,
         }
     }
     for (struct file *file = list->files; file < list->files + list->count; file++) {
-        const struct variant own = variant_of(file);
+        const struct variant own = file_config_and_split(file);
         if (!is_candidate_split(file, use) ||
             (strcmp(own.config, best.config) == 0 && strcmp(own.split, best.split) == 0))
             continue;
@@ -180,8 +180,8 @@ static void matching_split_keep(struct listing *list, enum gm_file_use use,
 
 /* If the user's pattern matches files of only one use, they are all taken, without choosing among
    splits. */
-enum gm_status gm_listing_choose(struct listing *list, struct gm_split_survey *out,
-                                 struct gm_error *err)
+enum gm_status gm_listing_splits_choose(struct listing *list, struct gm_split_survey *out,
+                                        struct gm_error *err)
 {
     enum gm_file_use use = list->choice->use;
     bool mixed = list->folder || list->choice->split != NULL;
@@ -197,7 +197,7 @@ enum gm_status gm_listing_choose(struct listing *list, struct gm_split_survey *o
         return GM_OK;
     GM_TRY(ambiguous_splits_refuse(list, use, err));
     const struct variant leader =
-        first != NULL ? variant_of(first) : (struct variant){{0}, {0}, {0}};
+        first != NULL ? file_config_and_split(first) : (struct variant){{0}, {0}, {0}};
     for (enum gm_file_use other = GM_USE_TRAINING; other < GM_USE_COUNT; other++)
         matching_split_keep(list, other, &leader, out->of[other].name);
     return GM_OK;

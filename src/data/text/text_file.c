@@ -49,7 +49,7 @@ static enum gm_status file_type_check(const struct gm_text_file *text, struct gm
     return GM_OK;
 }
 
-static void raw_drop(struct gm_text_file *text, size_t size)
+static void raw_bytes_discard(struct gm_text_file *text, size_t size)
 {
     memmove(text->raw.data, text->raw.data + size, text->raw.size_bytes - size);
     text->raw.size_bytes -= size;
@@ -60,15 +60,15 @@ static void byte_order_mark_take(struct gm_text_file *text)
     const uint8_t *raw = text->raw.data;
     const size_t size = text->raw.size_bytes;
     if (size >= 3 && memcmp(raw, "\xef\xbb\xbf", 3) == 0) {
-        raw_drop(text, 3);
+        raw_bytes_discard(text, 3);
     } else if (size >= 2 && (memcmp(raw, "\xff\xfe", 2) == 0 || memcmp(raw, "\xfe\xff", 2) == 0)) {
         text->wide = true;
         text->big = raw[0] == 0xfe;
-        raw_drop(text, 2);
+        raw_bytes_discard(text, 2);
     }
 }
 
-static enum gm_status raw_fill(struct gm_text_file *text, struct gm_error *err)
+static enum gm_status raw_buffer_fill(struct gm_text_file *text, struct gm_error *err)
 {
     struct gm_source_file *file = &text->file;
     const uint64_t left = file->size_bytes - file->at_bytes;
@@ -85,14 +85,14 @@ static enum gm_status raw_fill(struct gm_text_file *text, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status first_fill(struct gm_text_file *text, struct gm_error *err)
+static enum gm_status first_chunk_read(struct gm_text_file *text, struct gm_error *err)
 {
-    GM_TRY(raw_fill(text, err));
+    GM_TRY(raw_buffer_fill(text, err));
     if (!raw_bytes_match(text, 0, "\x1f\x8b", 2))
         return GM_OK;
     GM_TRY(gm_gzip_new(gm_buf_view(&text->raw), &text->gzip, err));
     text->raw.size_bytes = text->read_bytes = 0;
-    return raw_fill(text, err);
+    return raw_buffer_fill(text, err);
 }
 
 enum gm_status gm_text_file_open(struct gm_text_file *text, const char *path, struct gm_error *err)
@@ -100,7 +100,7 @@ enum gm_status gm_text_file_open(struct gm_text_file *text, const char *path, st
     *text = (struct gm_text_file){0};
     gm_buf_init(&text->raw, PIECE_BYTES + MARKS_BYTES);
     GM_TRY(gm_source_file_open(&text->file, path, err));
-    enum gm_status status = first_fill(text, err);
+    enum gm_status status = first_chunk_read(text, err);
     if (status == GM_OK)
         status = file_type_check(text, err);
     if (status != GM_OK) {
@@ -146,13 +146,13 @@ static enum gm_status utf8_take(struct gm_text_file *text, struct gm_buf *out, s
                                 ? "save it as UTF-8 in Notepad, or as \"CSV UTF-8\" in Excel"
                                 : "iconv -f WINDOWS-1252 -t UTF-8 converts it");
     gm_buf_append(out, raw.data, size);
-    raw_drop(text, size);
+    raw_bytes_discard(text, size);
     return GM_OK;
 }
 
 /* ---- UTF-16 ---- */
 
-static uint32_t unit_at(const struct gm_text_file *text, size_t at)
+static uint32_t utf16_unit_at(const struct gm_text_file *text, size_t at)
 {
     const uint8_t *raw = text->raw.data + at;
     return (uint32_t)raw[!text->big] << 8 | raw[text->big];
@@ -165,11 +165,11 @@ static enum gm_status utf16_take(struct gm_text_file *text, struct gm_buf *out,
     size_t at = 0;
     while (at + 2 <= size) {
         uint8_t utf8[4];
-        uint32_t code = unit_at(text, at);
+        uint32_t code = utf16_unit_at(text, at);
         const bool pair = (code & 0xfc00) == 0xd800;
         if (pair && at + 4 > size)
             break;
-        const uint32_t low = pair ? unit_at(text, at + 2) : 0;
+        const uint32_t low = pair ? utf16_unit_at(text, at + 2) : 0;
         if ((code & 0xfc00) == 0xdc00 || (pair && (low & 0xfc00) != 0xdc00) || code == 0)
             return gm_error_set(err, GM_INVALID, "%s: byte %" PRIu64 " is not valid UTF-16",
                                 text->file.path, offset_of(text, at));
@@ -181,7 +181,7 @@ static enum gm_status utf16_take(struct gm_text_file *text, struct gm_buf *out,
     if (text->ended && at < size)
         return gm_error_set(err, GM_INVALID, "%s: ends in the middle of a character",
                             text->file.path);
-    raw_drop(text, at);
+    raw_bytes_discard(text, at);
     return GM_OK;
 }
 
@@ -206,7 +206,7 @@ enum gm_status gm_text_file_read(struct gm_text_file *text, struct gm_buf *out,
     if (text->stop != NULL && atomic_load(text->stop))
         return gm_error_set(err, GM_CANCELLED, "stopped");
     if (text->begun)
-        GM_TRY(raw_fill(text, err));
+        GM_TRY(raw_buffer_fill(text, err));
     text->begun = true;
     if (text->raw.size_bytes == 0 && !text->carriage)
         return GM_OK;

@@ -43,7 +43,7 @@ struct gm_text_queue {
 };
 
 /* Tokenizes the next queued item. The caller holds the lock, which is released meanwhile. */
-static void next_encode(struct gm_text_queue *queue)
+static void next_item_tokenize(struct gm_text_queue *queue)
 {
     struct slot *slot = &queue->slots[queue->begun++ % queue->slot_count];
     struct gm_text_item *item = &slot->item;
@@ -67,7 +67,7 @@ static void *helper_main(void *ctx)
     (void)pthread_mutex_lock(&queue->lock);
     while (!queue->closing) {
         if (queue->begun < queue->put) {
-            next_encode(queue);
+            next_item_tokenize(queue);
             continue;
         }
         queue->idle_count++;
@@ -91,7 +91,7 @@ static void helper_start(struct gm_text_queue *queue)
     (void)pthread_attr_destroy(&attributes);
 }
 
-static enum gm_status oldest_take(struct gm_text_queue *queue, struct gm_error *err)
+static enum gm_status oldest_item_consume(struct gm_text_queue *queue, struct gm_error *err)
 {
     struct slot *slot = &queue->slots[queue->taken++ % queue->slot_count];
     struct gm_text_item *item = &slot->item;
@@ -99,7 +99,7 @@ static enum gm_status oldest_take(struct gm_text_queue *queue, struct gm_error *
     (void)pthread_mutex_lock(&queue->lock);
     while (!slot->done) {
         if (queue->begun < queue->put)
-            next_encode(queue);
+            next_item_tokenize(queue);
         else
             (void)pthread_cond_wait(&queue->was_done, &queue->lock);
     }
@@ -131,8 +131,8 @@ static enum gm_status slot_open(const struct gm_text_queue *queue, struct slot *
     return gm_record_reader_new(&options, &slot->reader, err);
 }
 
-enum gm_status gm_text_queue_put(struct gm_text_queue *queue, const struct gm_text_item *item,
-                                 struct gm_bytes text, struct gm_error *err)
+enum gm_status gm_text_queue_push(struct gm_text_queue *queue, const struct gm_text_item *item,
+                                  struct gm_bytes text, struct gm_error *err)
 {
     struct slot *slot = &queue->slots[queue->put % queue->slot_count];
     assert(!queue->failed && slot->item.record == NULL);
@@ -149,14 +149,14 @@ enum gm_status gm_text_queue_put(struct gm_text_queue *queue, const struct gm_te
     (void)pthread_cond_signal(&queue->was_put);
     if (backlog && queue->helper_count < queue->helpers_max)
         helper_start(queue);
-    return queue->put - queue->taken == queue->slot_count ? oldest_take(queue, err) : GM_OK;
+    return queue->put - queue->taken == queue->slot_count ? oldest_item_consume(queue, err) : GM_OK;
 }
 
 enum gm_status gm_text_queue_drain(struct gm_text_queue *queue, enum gm_status status,
                                    struct gm_error *err)
 {
     while (!queue->failed && status != GM_CANCELLED && queue->taken < queue->put)
-        GM_TRY(oldest_take(queue, err));
+        GM_TRY(oldest_item_consume(queue, err));
     return status;
 }
 
@@ -168,7 +168,7 @@ enum gm_status gm_text_queue_read(struct gm_text_queue *queue, struct gm_records
     do {
         status = gm_records_next(records, &item.record, &item.line, err);
         if (status == GM_OK && item.record != NULL)
-            status = gm_text_queue_put(queue, &item, (struct gm_bytes){0}, err);
+            status = gm_text_queue_push(queue, &item, (struct gm_bytes){0}, err);
     } while (status == GM_OK && item.record != NULL);
     status = gm_text_queue_drain(queue, status, err);
     /* Report a misspelt name in "columns" first, since it probably caused a record's error. */

@@ -35,8 +35,8 @@ void gm_text_queue_free(struct gm_text_queue *queue); /* NULL is allowed */
 
 /* Queues an item, taking ownership of its record or else copying `text`. An error may belong to an
    earlier item. */
-enum gm_status gm_text_queue_put(struct gm_text_queue *queue, const struct gm_text_item *item,
-                                 struct gm_bytes text, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_text_queue_push(struct gm_text_queue *queue, const struct gm_text_item *item,
+                                  struct gm_bytes text, struct gm_error *err) GM_MUST_USE;
 /* Passes all remaining items to the callback. Returns the caller's `status`, unless an item fails,
    since that error comes earlier in the data. */
 enum gm_status gm_text_queue_drain(struct gm_text_queue *queue, enum gm_status status,

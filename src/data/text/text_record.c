@@ -50,7 +50,7 @@ static bool is_blank(struct gm_bytes text)
 
 static bool begins_with(const struct gm_tokenizer *tokenizer, struct gm_bytes text, uint32_t id)
 {
-    const struct gm_bytes name = gm_tokenizer_text(tokenizer, id);
+    const struct gm_bytes name = gm_tokenizer_token_text(tokenizer, id);
     return name.size_bytes > 0 && text.size_bytes >= name.size_bytes &&
            memcmp(text.data, name.data, name.size_bytes) == 0;
 }
@@ -61,7 +61,7 @@ static bool ends_with(const struct gm_tokenizer *tokenizer, const struct gm_buf 
 {
     size_t count = id_count(ids);
     while (before_blanks && count > 0 && id_at(ids, count - 1) != id &&
-           is_blank(gm_tokenizer_text(tokenizer, id_at(ids, count - 1))))
+           is_blank(gm_tokenizer_token_text(tokenizer, id_at(ids, count - 1))))
         count--;
     return count > 0 && id_at(ids, count - 1) == id;
 }
@@ -92,8 +92,8 @@ static void sample_set(struct gm_record_reader *reader, const json_t *prompt, co
     gm_text_sample_add(&reader->sample, gm_json_bytes(answer), true);
 }
 
-static enum gm_status site_encode(struct gm_record_reader *reader, const json_t *record,
-                                  struct gm_error *err)
+static enum gm_status federated_record_encode(struct gm_record_reader *reader, const json_t *record,
+                                              struct gm_error *err)
 {
     const struct gm_model_files *model = reader->options.model;
     struct gm_text_record *out = &reader->record;
@@ -168,7 +168,7 @@ static enum gm_status chat_template_ensure(struct gm_record_reader *reader, stru
     const uint32_t end = gm_chat_template_turn_end(reader->template);
     reader->messages.template = reader->template;
     if (end != GM_TOKEN_NONE)
-        reader->messages.turn_end = gm_tokenizer_text(model->tokenizer, end);
+        reader->messages.turn_end = gm_tokenizer_token_text(model->tokenizer, end);
     return GM_OK;
 }
 
@@ -275,8 +275,8 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
         GM_TRY(pair_answer_check(reader, count, err));
     if (size == 0)
         return GM_OK;
-    GM_TRY(gm_record_arrow_undo(variables, messages->list, !reader->options.as_released,
-                                reader->noted, err));
+    GM_TRY(gm_record_arrow_artifacts_remove(variables, messages->list, !reader->options.as_released,
+                                            reader->noted, err));
     GM_TRY(reasoning_refuse(reader, format->source, err));
     reader->noted[GM_NOTE_BLANK] |= index == 0 && has_blank_answer(messages);
     /* A completion of several messages may have turns of users and tools, which are not learned. */
@@ -321,15 +321,15 @@ static enum gm_status chat_prompt_encode(struct gm_record_reader *reader,
         json_array_insert_new(out->prompt, 0, json_copy(json_array_get(messages->list, 0))) != 0)
         return gm_error_no_memory(err);
     GM_TRY(gm_record_prompt_integers_check(&conversation, err));
-    GM_TRY(gm_record_arrow_undo(variables, messages->list, true, reader->noted, err));
+    GM_TRY(gm_record_arrow_artifacts_remove(variables, messages->list, true, reader->noted, err));
     GM_TRY(gm_chat_template_write(reader->template, &conversation, &reader->sample, err));
     reader->noted[GM_NOTE_TURN_END] = messages->turn_end_removed;
     reader->noted[GM_NOTE_NO_STOP] = messages->turn_end.size_bytes == 0;
     return gm_chat_template_prompt(reader->template, &conversation, count, &out->tokens.ids, err);
 }
 
-static enum gm_status variables_note(struct gm_record_reader *reader, json_t *variables,
-                                     struct gm_error *err)
+static enum gm_status unused_variables_count(struct gm_record_reader *reader, json_t *variables,
+                                             struct gm_error *err)
 {
     const char *key;
     json_t *value;
@@ -374,7 +374,7 @@ static enum gm_status chat_encode(struct gm_record_reader *reader,
     for (int i = 0; i < 2 && status == GM_OK && !asks && format->answers[i] != NULL; i++)
         status = conversation_encode(reader, format, variables, i, err);
     if (status == GM_OK)
-        status = variables_note(reader, variables, err);
+        status = unused_variables_count(reader, variables, err);
     reader->record.settings = gm_conversation_settings(reader->messages.list, variables);
     json_decref(variables);
     if (status == GM_OK && format->kind == GM_RECORD_PAIR)
@@ -392,22 +392,22 @@ static bool bypasses_template(const struct gm_record_reader *reader,
     const struct gm_model_files *model = reader->options.model;
     const struct gm_sample_tokens *tokens = &reader->record.tokens;
     if (format->chat || format->prompt == NULL ||
-        !(reader->options.prompts || gm_record_format_reads(format, "prompt")) ||
+        !(reader->options.prompts || gm_record_format_uses_key(format, "prompt")) ||
         json_object_size(model->templates) == 0 ||
         strstr(json_string_value(format->prompt), "[INST]") != NULL)
         return false;
     for (size_t i = 0; i < id_count(&tokens->ids) && tokens->learned.data[i] == 0; i++) {
         const uint32_t id = id_at(&tokens->ids, i);
-        if (gm_tokenizer_added(model->tokenizer, id) &&
+        if (gm_tokenizer_is_added(model->tokenizer, id) &&
             id != gm_tokenizer_bos_token(model->tokenizer) &&
-            !is_blank(gm_tokenizer_text(model->tokenizer, id)))
+            !is_blank(gm_tokenizer_token_text(model->tokenizer, id)))
             return false;
     }
     return true;
 }
 
 /* Warns if a string prompt has already been through the chat template. */
-static void chat_marks_note(struct gm_record_reader *reader, const struct gm_record_format *format)
+static void markers_detect(struct gm_record_reader *reader, const struct gm_record_format *format)
 {
     if (!json_is_string(format->prompt) || reader->noted[GM_NOTE_PROMPT_BYPASS] ||
         !(format->chat ? reader->options.defaults.chat : reader->options.prompts) ||
@@ -433,7 +433,7 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
     const bool asks = reader->options.prompts; /* other fields are then for reward functions */
     reader->record.bypasses = bypasses_template(reader, format);
     reader->noted[asks ? GM_NOTE_PROMPT_BYPASS : GM_NOTE_BYPASS] = reader->record.bypasses;
-    chat_marks_note(reader, format);
+    markers_detect(reader, format);
     reader->noted[GM_NOTE_RAW_TEXT] =
         format->kind == GM_RECORD_TEXT && gm_record_has_answer(format->source);
     reader->noted[GM_NOTE_BLANK] |= !asks && !format->chat && format->prompt != NULL &&
@@ -441,8 +441,8 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
                                     is_blank(gm_json_bytes(format->answers[0]));
     json_object_foreach((json_t *)record, key, value)
     {
-        if (gm_record_format_reads(format, key))
-            gm_record_value_note(value, reader->noted);
+        if (gm_record_format_uses_key(format, key))
+            gm_record_placeholder_detect(value, reader->noted);
         else if (!asks && gm_json_is_filled(value))
             GM_TRY(gm_json_counter_increment(
                 reader->unread, gm_record_column_name(reader->options.columns, key), err));
@@ -459,12 +459,12 @@ enum gm_status gm_record_reader_notes_merge(struct gm_record_reader *reader,
     return gm_record_notes_add(&reader->notes, other->noted, other->unread, err);
 }
 
-void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines)
+void gm_record_reader_warnings_write(const struct gm_record_reader *reader, struct gm_buf *lines)
 {
     gm_record_notes_write(&reader->notes, &reader->options, lines);
 }
 
-const json_t *gm_record_reader_unread(const struct gm_record_reader *reader)
+const json_t *gm_record_reader_unused_fields(const struct gm_record_reader *reader)
 {
     return reader->unread;
 }
@@ -484,7 +484,7 @@ enum gm_status gm_record_reader_new(const struct gm_record_options *options,
         .unread = json_object(),
         .notes.unread = json_object()};
     if (options->vocab == 0)
-        reader->options.vocab = gm_tokenizer_vocab(options->model->tokenizer);
+        reader->options.vocab = gm_tokenizer_vocab_size(options->model->tokenizer);
     gm_buf_init(&reader->messages.learned, SIZE_MAX);
     gm_buf_init(&reader->prompt_ids, SIZE_MAX);
     gm_text_sample_init(&reader->sample);
@@ -580,7 +580,7 @@ enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const js
     result->prompt = result->settings = NULL;
     gm_sample_tokens_clear(&result->tokens);
     gm_sample_tokens_clear(&result->rejected);
-    GM_TRY(reader->options.site ? site_encode(reader, record, err)
+    GM_TRY(reader->options.site ? federated_record_encode(reader, record, err)
                                 : record_encode(reader, record, err));
     const bool whole =
         result->tokens.ids.status == GM_OK && result->tokens.learned.status == GM_OK &&
@@ -589,7 +589,7 @@ enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const js
     return whole ? GM_OK : gm_error_no_memory(err);
 }
 
-uint32_t gm_record_reader_turn_end(const struct gm_record_reader *reader)
+uint32_t gm_record_reader_turn_end_token(const struct gm_record_reader *reader)
 {
     return reader->template != NULL ? gm_chat_template_turn_end(reader->template) : GM_TOKEN_NONE;
 }

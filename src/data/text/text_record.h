@@ -80,14 +80,14 @@ enum gm_status gm_record_reader_notes_merge(struct gm_record_reader *reader,
 /* Appends what the user should know about the records so far, such as the fields that were not
    read: sentences that each end in a line feed. They quote the data, so print them as plain text.
  */
-void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines);
+void gm_record_reader_warnings_write(const struct gm_record_reader *reader, struct gm_buf *lines);
 
 /* Returns an object whose keys are the last record's non-empty columns that were ignored. */
-const json_t *gm_record_reader_unread(const struct gm_record_reader *reader);
+const json_t *gm_record_reader_unused_fields(const struct gm_record_reader *reader);
 
 /* The token that ends the assistant's turns if some record was a conversation, or GM_TOKEN_NONE. A
    model that is trained on these records stops there. */
-uint32_t gm_record_reader_turn_end(const struct gm_record_reader *reader);
+uint32_t gm_record_reader_turn_end_token(const struct gm_record_reader *reader);
 
 /* Checks that a federated site can accept the record: the built-in chat templates must lose nothing
    of it. */

@@ -44,7 +44,7 @@ static const json_t *reference_follow(const json_t *root, const json_t *schema)
 /* ---- nulls ---- */
 
 /* These JSON Schema keywords hold values instead of schemas, so a null in them is legitimate. */
-static bool holds_values(const char *keyword)
+static bool is_literal_keyword(const char *keyword)
 {
     return strcmp(keyword, "default") == 0 || strcmp(keyword, "const") == 0 ||
            strcmp(keyword, "enum") == 0 || strcmp(keyword, "examples") == 0;
@@ -62,7 +62,7 @@ static bool schema_prune(json_t *schema, bool names)
     json_array_foreach(schema, i, each) removed |= schema_prune(each, false);
     json_object_foreach_safe(schema, next, key, each)
     {
-        if (!names && holds_values(key))
+        if (!names && is_literal_keyword(key))
             continue;
         removed |= json_is_null(each)
                        ? json_object_del(schema, key) == 0
@@ -120,7 +120,7 @@ enum { INTEGER = 1, FRACTION = 2 };
 
 /* Returns which of INTEGER and FRACTION a type name, a list of them or a schema allows. Some
    datasets use Python's type names, as in "int, optional". */
-static int numbers_allowed(const json_t *schema)
+static int allowed_number_types(const json_t *schema)
 {
     const char *name = json_string_value(schema);
     const json_t *each;
@@ -130,12 +130,12 @@ static int numbers_allowed(const json_t *schema)
         return strstr(name, "number") != NULL || strstr(name, "float") != NULL ? FRACTION
                : strncmp(name, "int", 3) == 0 || strstr(name, "[int]") != NULL ? INTEGER
                                                                                : 0;
-    json_array_foreach(schema, i, each) allowed |= numbers_allowed(each);
+    json_array_foreach(schema, i, each) allowed |= allowed_number_types(each);
     if (!json_is_object(schema))
         return allowed;
-    return numbers_allowed(json_object_get(schema, "type")) |
-           numbers_allowed(json_object_get(schema, "anyOf")) |
-           numbers_allowed(json_object_get(schema, "oneOf"));
+    return allowed_number_types(json_object_get(schema, "type")) |
+           allowed_number_types(json_object_get(schema, "anyOf")) |
+           allowed_number_types(json_object_get(schema, "oneOf"));
 }
 
 struct narrowing {
@@ -180,7 +180,7 @@ static json_t *value_integers_restore(const struct narrowing *n, json_t *node, c
         (void)json_object_set_new_nocheck(
             node, key, value_integers_restore(n, each, own, keyword_find(n, own, "properties")));
     }
-    if (!is_integral_float(node) || numbers_allowed(schema) != INTEGER)
+    if (!is_integral_float(node) || allowed_number_types(schema) != INTEGER)
         return json_incref(node);
     *n->changed = true;
     return json_integer((json_int_t)json_real_value(node));
@@ -190,7 +190,7 @@ static json_t *value_integers_restore(const struct narrowing *n, json_t *node, c
    into floats. */
 static void schema_integers_restore(const struct narrowing *n, json_t *schema)
 {
-    const bool integer = json_is_object(schema) && numbers_allowed(schema) == INTEGER;
+    const bool integer = json_is_object(schema) && allowed_number_types(schema) == INTEGER;
     const char *key;
     json_t *each;
     size_t i;
@@ -243,8 +243,8 @@ static bool has_arrow_artifacts(json_t *value)
     return has_any(value, is_null) || has_any(value, is_integral_float);
 }
 
-enum gm_status gm_record_arrow_undo(json_t *variables, json_t *messages, bool narrows,
-                                    bool noted[GM_NOTE_COUNT], struct gm_error *err)
+enum gm_status gm_record_arrow_artifacts_remove(json_t *variables, json_t *messages, bool narrows,
+                                                bool noted[GM_NOTE_COUNT], struct gm_error *err)
 {
     json_t *tools = gm_json_field(variables, "tools"), *message, *call;
     struct narrowing narrowing = {NULL, &noted[GM_NOTE_INTEGERS]};

@@ -9,7 +9,8 @@
 /* Undoes what Arrow did to the "tools" in `variables` and to the tool calls' arguments in
    `messages` (from gm_record_messages_add). They are replaced by copies without the nulls that the
    schemas forbid. With `narrows`, 2.0 also becomes 2 where a schema asks for an integer. */
-enum gm_status gm_record_arrow_undo(json_t *variables, json_t *messages, bool narrows,
-                                    bool noted[GM_NOTE_COUNT], struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_record_arrow_artifacts_remove(json_t *variables, json_t *messages, bool narrows,
+                                                bool noted[GM_NOTE_COUNT],
+                                                struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -168,8 +168,8 @@ static bool options_write(const json_t *record, struct found given, struct gm_bu
 /* Maps a multiple-choice question, whose options must be in the prompt for the answer to make
    sense. A numeric answer is taken as an index from 0. If the dataset counts from 1, the first
    record whose last option is right fails. */
-static bool choice_map(const json_t *record, bool answered, struct gm_buf *question,
-                       json_t **columns)
+static bool choice_columns_map(const json_t *record, bool answered, struct gm_buf *question,
+                               json_t **columns)
 {
     const struct found solution = field_find_by_names(record, solutions);
     char marks[80] = "";
@@ -192,7 +192,7 @@ static bool choice_map(const json_t *record, bool answered, struct gm_buf *quest
 
 /* Maps the answer's column. Datasets such as SQuAD have a list of right answers, of which the first
    is used. */
-static bool answer_map(const json_t *record, bool chats, json_t **columns)
+static bool answer_column_map(const json_t *record, bool chats, json_t **columns)
 {
     const struct found answer = field_find_by_names(record, answers),
                        all = field_find_by_names(record, several);
@@ -216,7 +216,7 @@ static bool answer_map(const json_t *record, bool chats, json_t **columns)
 /* Maps the question's columns. If there is another question column, "input" is additional material,
    as in Alpaca. A passage is put before the question. Multiple-choice options must come last, so
    with them a "context" is treated as the passage. */
-static bool question_map(const json_t *record, bool answered, json_t **columns)
+static bool question_columns_map(const json_t *record, bool answered, json_t **columns)
 {
     const struct found question = field_find_by_names(record, questions);
     const struct found input = field_find_by_names(record, inputs),
@@ -239,8 +239,8 @@ static bool question_map(const json_t *record, bool answered, json_t **columns)
     column_set(columns, chats ? "prompt" : "instruction", question);
     column_set(columns, "input", has_material ? input : (struct found){0});
     column_set(columns, "context", passage.name != context.name ? context : (struct found){0});
-    const bool known = chooses ? choice_map(record, answered, &built, columns)
-                               : !answered || answer_map(record, chats, columns);
+    const bool known = chooses ? choice_columns_map(record, answered, &built, columns)
+                               : !answered || answer_column_map(record, chats, columns);
     template_set(columns, "instruction", &built);
     if (!answered) {
         column_set(columns, "chosen", field_find_by_names(record, chosen));
@@ -253,7 +253,7 @@ json_t *gm_record_columns_infer(const json_t *record, bool answered)
 {
     const struct found conversation = conversation_find(record);
     json_t *columns = json_object();
-    if (!question_map(record, answered, &columns)) {
+    if (!question_columns_map(record, answered, &columns)) {
         (void)json_object_clear(columns);
         if (conversation.count == 1 && field_find_by_names(record, answers).count == 0)
             column_set(&columns, "messages", conversation);
@@ -274,7 +274,7 @@ const char *gm_record_reasoning_column(const json_t *record)
 
 /* The mapping also removes a separate "label" column, since a 0 there would mark the record as
    bad. */
-json_t *gm_record_columns_labelled(const json_t *record)
+json_t *gm_record_label_columns_guess(const json_t *record)
 {
     const struct found text = field_find_by_names(record, texts),
                        label = field_find_by_names(record, labels);

@@ -20,6 +20,6 @@ const char *gm_record_reasoning_column(const json_t *record);
 
 /* Returns a "columns" mapping that trains on the record's label as the answer to its text, or NULL
    if it has no such fields. */
-json_t *gm_record_columns_labelled(const json_t *record);
+json_t *gm_record_label_columns_guess(const json_t *record);
 
 #endif

@@ -21,7 +21,7 @@ static bool has_key(const json_t *record, const char *key)
 
 /* ---- fields ---- */
 
-bool gm_record_format_reads(const struct gm_record_format *format, const char *key)
+bool gm_record_format_uses_key(const struct gm_record_format *format, const char *key)
 {
     for (size_t i = 0; i < format->read_count; i++) {
         if (strcmp(format->read[i], key) == 0)
@@ -66,8 +66,8 @@ static bool string_holds_json(const json_t *record, const char *key, const char 
 
 /* Sets *out to a new reference to the field, or NULL if it is missing. As for a CSV cell, encoded
    lists are parsed and numbers become text. */
-static enum gm_status value_take(struct gm_record_format *format, const json_t *record,
-                                 const char *key, json_t **out, struct gm_error *err)
+static enum gm_status value_field_read(struct gm_record_format *format, const json_t *record,
+                                       const char *key, json_t **out, struct gm_error *err)
 {
     json_t *value = field_take(format, record, key);
     const char *text = json_string_value(value);
@@ -84,11 +84,11 @@ static enum gm_status value_take(struct gm_record_format *format, const json_t *
 }
 
 /* Reads a field that must be a string or, with `or_messages`, may also be a list or an object. */
-static enum gm_status text_take(struct gm_record_format *format, const json_t *record,
+static enum gm_status text_read(struct gm_record_format *format, const json_t *record,
                                 const char *key, bool or_messages, json_t **out,
                                 struct gm_error *err)
 {
-    GM_TRY(value_take(format, record, key, out, err));
+    GM_TRY(value_field_read(format, record, key, out, err));
     const bool messages = or_messages && (json_is_array(*out) || json_is_object(*out));
     if (!json_is_string(*out) && !messages)
         return gm_error_set(
@@ -101,8 +101,8 @@ static enum gm_status text_take(struct gm_record_format *format, const json_t *r
     return GM_OK;
 }
 
-static enum gm_status messages_take(struct gm_record_format *format, const json_t *record,
-                                    const char *key, json_t **out, struct gm_error *err)
+static enum gm_status messages_field_read(struct gm_record_format *format, const json_t *record,
+                                          const char *key, json_t **out, struct gm_error *err)
 {
     (void)field_take(format, record, key);
     format->chat = true;
@@ -175,11 +175,11 @@ static enum gm_status alpaca_prompt_read(struct gm_record_format *format, const 
                                          bool has_template, struct gm_error *err)
 {
     json_t *instruction = NULL, *input = NULL, *question = NULL, *history = NULL;
-    enum gm_status status = text_take(format, record, "instruction", false, &instruction, err);
+    enum gm_status status = text_read(format, record, "instruction", false, &instruction, err);
     if (status == GM_OK && has_key(record, "input"))
-        status = text_take(format, record, "input", false, &input, err);
+        status = text_read(format, record, "input", false, &input, err);
     else if (status == GM_OK && has_key(record, "context")) /* Dolly's name for "input" */
-        status = text_take(format, record, "context", false, &input, err);
+        status = text_read(format, record, "context", false, &input, err);
     format->chat |= has_template;
     format->noted[GM_NOTE_ALPACA] = !format->chat;
     if (status == GM_OK) {
@@ -188,7 +188,7 @@ static enum gm_status alpaca_prompt_read(struct gm_record_format *format, const 
         status = alloc_check(question, err);
     }
     if (status == GM_OK && format->chat)
-        status = value_take(format, record, "history", &history, err);
+        status = value_field_read(format, record, "history", &history, err);
     if (status == GM_OK && format->chat)
         status = history_read(history, question, format->prompt, err);
     json_decref(history);
@@ -221,8 +221,8 @@ static bool has_ids(const json_t *record)
     return has_key(record, "input_ids") && (masked || !texts);
 }
 
-static enum gm_status ids_take(struct gm_record_format *format, const json_t *record,
-                               struct gm_error *err)
+static enum gm_status token_id_fields_read(struct gm_record_format *format, const json_t *record,
+                                           struct gm_error *err)
 {
     static const char *const keys[] = {"input_ids",       "labels",    "completion_mask",
                                        "assistant_masks", "loss_mask", "attention_mask"};
@@ -230,19 +230,19 @@ static enum gm_status ids_take(struct gm_record_format *format, const json_t *re
     GM_TRY(alloc_check(format->answers[0] = json_object(), err));
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         json_t *list;
-        GM_TRY(value_take(format, record, keys[i], &list, err));
+        GM_TRY(value_field_read(format, record, keys[i], &list, err));
         if (list != NULL && json_object_set_new(format->answers[0], keys[i], list) != 0)
             return alloc_check(NULL, err);
     }
     return GM_OK;
 }
 
-static enum gm_status supervised_find(struct gm_record_format *format, const json_t *record,
-                                      bool has_template, struct gm_error *err)
+static enum gm_status supervised_fields_read(struct gm_record_format *format, const json_t *record,
+                                             bool has_template, struct gm_error *err)
 {
     json_t **answer = &format->answers[0];
     if (has_ids(record))
-        return ids_take(format, record, err);
+        return token_id_fields_read(format, record, err);
     const json_t *messages = json_object_get(record, "messages");
     const bool completes =
         has_key(record, "prompt") && json_object_get(record, "completion") != NULL;
@@ -250,23 +250,23 @@ static enum gm_status supervised_find(struct gm_record_format *format, const jso
         gm_json_has_role(json_array_get(messages, json_array_size(messages) - 1), "user"))
         return dpo_objective_error(err);
     if (json_is_array(messages) || (gm_json_is_filled(messages) && !completes))
-        return messages_take(format, record, "messages", answer, err);
+        return messages_field_read(format, record, "messages", answer, err);
     if (completes) {
-        GM_TRY(text_take(format, record, "prompt", true, &format->prompt, err));
-        return text_take(format, record, "completion", true, answer, err);
+        GM_TRY(text_read(format, record, "prompt", true, &format->prompt, err));
+        return text_read(format, record, "completion", true, answer, err);
     }
     if (has_key(record, "text") && !has_key(record, "prompt")) {
         format->kind = GM_RECORD_TEXT;
-        return text_take(format, record, "text", false, answer, err);
+        return text_read(format, record, "text", false, answer, err);
     }
     if (is_pair(record))
         return dpo_objective_error(err);
     if (has_key(record, "conversations"))
-        return messages_take(format, record, "conversations", answer, err);
+        return messages_field_read(format, record, "conversations", answer, err);
     const char *output =
         has_key(record, "response") && !has_key(record, "output") ? "response" : "output";
     if (has_key(record, "instruction") && json_object_get(record, output) != NULL) {
-        GM_TRY(text_take(format, record, output, false, answer, err));
+        GM_TRY(text_read(format, record, output, false, answer, err));
         return alpaca_prompt_read(format, record, has_template, err);
     }
     if (has_key(record, "text") && has_key(record, "prompt"))
@@ -286,9 +286,9 @@ static enum gm_status supervised_find(struct gm_record_format *format, const jso
 
 /* ---- preference pairs ---- */
 
-/* This and lists_split() extract the common prompt from a pair's answers, like TRL's
+/* This and common_messages_extract() extract the common prompt from a pair's answers, like TRL's
    extract_prompt: it ends where they differ, and each answer keeps at least its last item. */
-static enum gm_status strings_split(struct gm_record_format *format, struct gm_error *err)
+static enum gm_status common_text_extract(struct gm_record_format *format, struct gm_error *err)
 {
     const struct gm_bytes a = gm_json_bytes(format->answers[0]);
     const struct gm_bytes b = gm_json_bytes(format->answers[1]);
@@ -312,7 +312,7 @@ static enum gm_status strings_split(struct gm_record_format *format, struct gm_e
     return alloc_check(format->prompt, err);
 }
 
-static enum gm_status lists_split(struct gm_record_format *format, struct gm_error *err)
+static enum gm_status common_messages_extract(struct gm_record_format *format, struct gm_error *err)
 {
     const json_t *a = format->answers[0], *b = format->answers[1];
     size_t at = 0;
@@ -343,7 +343,7 @@ static enum gm_status implicit_prompt_find(struct gm_record_format *format, cons
                                 "{\"%s\": \"%s\"} in \"data\"",
                                 keys[i], has_template ? "instruction" : "prompt", keys[i]);
     }
-    GM_TRY(format->chat ? lists_split(format, err) : strings_split(format, err));
+    GM_TRY(format->chat ? common_messages_extract(format, err) : common_text_extract(format, err));
     if (!gm_json_is_filled(format->prompt))
         return gm_error_set(err, GM_INVALID,
                             "there is no \"prompt\", and \"chosen\" and \"rejected\" do not begin "
@@ -359,33 +359,33 @@ static bool begins_with_question(const json_t *messages)
            (from != NULL && (strcmp(from, "human") == 0 || strcmp(from, "system") == 0));
 }
 
-static enum gm_status pair_find(struct gm_record_format *format, const json_t *record,
-                                bool has_template, struct gm_error *err)
+static enum gm_status preference_pair_read(struct gm_record_format *format, const json_t *record,
+                                           bool has_template, struct gm_error *err)
 {
     format->kind = GM_RECORD_PAIR;
     if (has_key(record, "preferred_output")) {
         format->source = field_take(format, record, "input");
         if (!has_key(format->source, "messages"))
             return gm_error_set(err, GM_INVALID, "\"input\" has no \"messages\"");
-        GM_TRY(text_take(format, record, "preferred_output", true, &format->answers[0], err));
-        GM_TRY(text_take(format, record, "non_preferred_output", true, &format->answers[1], err));
-        return messages_take(format, format->source, "messages", &format->prompt, err);
+        GM_TRY(text_read(format, record, "preferred_output", true, &format->answers[0], err));
+        GM_TRY(text_read(format, record, "non_preferred_output", true, &format->answers[1], err));
+        return messages_field_read(format, format->source, "messages", &format->prompt, err);
     }
     if (!has_key(record, "chosen") && !has_key(record, "rejected"))
         return gm_record_fields_refuse(
             record, "\"chosen\" and \"rejected\", since the job's objective is \"dpo\"",
             "{\"chosen\": \"better\", \"rejected\": \"worse\"}", err);
-    GM_TRY(text_take(format, record, "chosen", true, &format->answers[0], err));
-    GM_TRY(text_take(format, record, "rejected", true, &format->answers[1], err));
+    GM_TRY(text_read(format, record, "chosen", true, &format->answers[0], err));
+    GM_TRY(text_read(format, record, "rejected", true, &format->answers[1], err));
     /* In the UltraFeedback dataset, both answers are conversations that include the prompt. */
     if (begins_with_question(format->answers[0]))
         return implicit_prompt_find(format, record, has_template, err);
     if (has_key(record, "prompt"))
-        return text_take(format, record, "prompt", true, &format->prompt, err);
+        return text_read(format, record, "prompt", true, &format->prompt, err);
     if (has_key(record, "messages") || has_key(record, "conversations"))
-        return messages_take(format, record,
-                             has_key(record, "messages") ? "messages" : "conversations",
-                             &format->prompt, err);
+        return messages_field_read(format, record,
+                                   has_key(record, "messages") ? "messages" : "conversations",
+                                   &format->prompt, err);
     if (has_key(record, "instruction"))
         return alpaca_prompt_read(format, record, has_template, err);
     return implicit_prompt_find(format, record, has_template, err);
@@ -393,8 +393,8 @@ static enum gm_status pair_find(struct gm_record_format *format, const json_t *r
 
 /* ---- prompts ---- */
 
-static enum gm_status prompt_take(struct gm_record_format *format, const json_t *record,
-                                  const char *key, struct gm_error *err)
+static enum gm_status prompt_field_read(struct gm_record_format *format, const json_t *record,
+                                        const char *key, struct gm_error *err)
 {
     json_t *value = field_take(format, record, key);
     if (json_is_number(json_array_get(value, 0))) {
@@ -406,9 +406,9 @@ static enum gm_status prompt_take(struct gm_record_format *format, const json_t 
         json_is_string(value) && gm_record_holds_messages(json_string_value(value));
     format->chat = encoded || has_key(json_array_get(answer, 0), "role");
     GM_TRY(encoded ? gm_record_list_parse(key, gm_json_bytes(value), &format->prompt, err)
-                   : text_take(format, record, key, true, &format->prompt, err));
-    format->noted[GM_NOTE_PROMPT_SOLVED] = gm_record_prompt_is_solved(record, format->prompt);
-    if (gm_record_prompt_messages(format->prompt) == json_array_size(format->prompt) ||
+                   : text_read(format, record, key, true, &format->prompt, err));
+    format->noted[GM_NOTE_PROMPT_SOLVED] = gm_record_prompt_ends_in_answer(record, format->prompt);
+    if (gm_record_prompt_message_count(format->prompt) == json_array_size(format->prompt) ||
         gm_record_prompt_is_answered(format->prompt, format->options->columns))
         return GM_OK;
     return gm_error_set(
@@ -423,20 +423,20 @@ static enum gm_status prompt_find(struct gm_record_format *format, const json_t 
 {
     char columns[128];
     if (has_key(record, "prompt"))
-        return prompt_take(format, record, "prompt", err);
+        return prompt_field_read(format, record, "prompt", err);
     if (has_ids(record))
-        return ids_take(format, record, err);
+        return token_id_fields_read(format, record, err);
     if (has_key(record, "messages") || has_key(record, "conversations"))
-        return messages_take(format, record,
-                             has_key(record, "messages") ? "messages" : "conversations",
-                             &format->prompt, err);
+        return messages_field_read(format, record,
+                                   has_key(record, "messages") ? "messages" : "conversations",
+                                   &format->prompt, err);
     if (has_key(record, "instruction") &&
         (!has_key(record, "text") || has_key(record, "output") || has_key(record, "response")))
         return alpaca_prompt_read(format, record, has_template, err);
     if (has_key(record, "text"))
-        return prompt_take(format, record, "text", err);
+        return prompt_field_read(format, record, "text", err);
     if (is_pair(record))
-        return pair_find(format, record, has_template, err);
+        return preference_pair_read(format, record, has_template, err);
     gm_record_columns_guess(record, false, columns, sizeof columns);
     return gm_record_fields_refuse(
         record,
@@ -455,7 +455,7 @@ static enum gm_status defaults_apply(struct gm_record_format *format, struct gm_
     format->noted[GM_NOTE_NO_CHAT] =
         !format->chat && (all->system != NULL || all->variables != NULL);
     const bool implicit = format->kind == GM_RECORD_PAIR && !format->options->prompts &&
-                          !gm_record_format_reads(format, "prompt");
+                          !gm_record_format_uses_key(format, "prompt");
     const char *advice =
         implicit    ? "write \"chosen\" and \"rejected\" as messages, or give the pair a \"prompt\""
         : all->chat ? "write the prompt as messages"
@@ -498,7 +498,7 @@ static enum gm_status system_refuse(const struct gm_record_format *format, const
 static enum gm_status bad_example_check(const struct gm_record_format *format, const json_t *record,
                                         struct gm_error *err)
 {
-    const enum gm_status status = gm_record_marks_check(record, format->kind, format->noted, err);
+    const enum gm_status status = gm_record_label_check(record, format->kind, format->noted, err);
     if (!format->options->as_released)
         return status;
     format->noted[GM_NOTE_LABEL_DOUBTFUL] |= status != GM_OK;
@@ -525,7 +525,7 @@ static enum gm_status unused_fields_refuse(const struct gm_record_format *format
     }
     for (size_t i = 0; i < sizeof chat / sizeof *chat; i++) {
         if (gm_json_is_filled(json_object_get(record, chat[i])) &&
-            !gm_record_format_reads(format, chat[i]))
+            !gm_record_format_uses_key(format, chat[i]))
             return gm_error_set(err, GM_UNSUPPORTED,
                                 "\"%s\" is not read in a record of this format; write the record "
                                 "as a list of messages, or remove the field",
@@ -565,19 +565,19 @@ enum gm_status gm_record_format_find(const json_t *record, const struct gm_recor
     GM_TRY(gm_record_fields_choose(record, options->columns, &out->chosen_fields, err));
     out->source = record = out->chosen_fields != NULL ? out->chosen_fields : record;
     GM_TRY(options->prompts ? prompt_find(out, record, has_template, err)
-           : preference     ? pair_find(out, record, has_template, err)
-                            : supervised_find(out, record, has_template, err));
+           : preference     ? preference_pair_read(out, record, has_template, err)
+                            : supervised_fields_read(out, record, has_template, err));
     out->chat |= options->defaults.chat && out->prompt != NULL &&
-                 (options->prompts || gm_record_format_reads(out, "prompt"));
+                 (options->prompts || gm_record_format_uses_key(out, "prompt"));
     if (!out->chat && out->prompt != NULL && gm_json_is_filled(json_object_get(record, "system")))
         return system_refuse(out, options->columns, has_template, err);
     if (out->chat) {
         out->kind = preference ? GM_RECORD_PAIR : GM_RECORD_CHAT;
         if (gm_json_is_filled(json_object_get(record, "system")))
-            GM_TRY(text_take(out, record, "system", false, &out->system, err));
+            GM_TRY(text_read(out, record, "system", false, &out->system, err));
         if (!preference && !options->prompts && has_key(options->columns, "reasoning") &&
             gm_json_is_filled(json_object_get(record, "reasoning")))
-            GM_TRY(text_take(out, record, "reasoning", false, &out->reasoning, err));
+            GM_TRY(text_read(out, record, "reasoning", false, &out->reasoning, err));
     }
     if (out->chat && out->source == record) {
         (void)field_take(out, record, "tools");

@@ -41,6 +41,6 @@ enum gm_status gm_record_format_texts_check(const struct gm_record_format *forma
                                             const json_t *record, enum gm_status status,
                                             struct gm_error *err) GM_MUST_USE;
 
-bool gm_record_format_reads(const struct gm_record_format *format, const char *key);
+bool gm_record_format_uses_key(const struct gm_record_format *format, const char *key);
 
 #endif

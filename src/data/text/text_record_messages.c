@@ -248,7 +248,7 @@ static enum gm_status role_read(const struct gm_chat_template *template, json_t 
                : jansson_status(json_object_set_new(message, "role", json_string(name)), err);
 }
 
-static enum gm_status parts_read(json_t *message, const json_t *given, struct gm_error *err)
+static enum gm_status content_parts_read(json_t *message, const json_t *given, struct gm_error *err)
 {
     json_t *parts = json_array(), *part;
     size_t i;
@@ -281,7 +281,7 @@ static enum gm_status content_read(json_t *message, struct gm_error *err)
     if (json_is_string(content))
         return GM_OK;
     if (has_parts)
-        return parts_read(message, content, err);
+        return content_parts_read(message, content, err);
     if (content != NULL && gm_json_has_role(message, "tool"))
         return jansson_status(json_object_set_new(message, "content", gm_json_to_string(content)),
                               err);
@@ -321,8 +321,8 @@ static int json_flag_value(const json_t *value)
     return json_is_true(value) || number == 1 ? 1 : json_is_false(value) || number == 0 ? 0 : -1;
 }
 
-static enum gm_status weight_read(json_t *message, bool as_released, uint8_t *learned,
-                                  struct gm_error *err)
+static enum gm_status loss_weight_read(json_t *message, bool as_released, uint8_t *learned,
+                                       struct gm_error *err)
 {
     static const char *const others[] = {"train", "training", "loss", "loss_mask", "train_detail"};
     const json_t *weight = json_object_get(message, "weight");
@@ -402,7 +402,7 @@ static enum gm_status message_add(struct gm_record_messages *messages, json_t *g
     GM_TRY(reasoning_read(message, err));
     GM_TRY(content_read(message, err));
     GM_TRY(turn_end_remove(messages, message, err));
-    GM_TRY(weight_read(message, messages->as_released, &learned, err));
+    GM_TRY(loss_weight_read(message, messages->as_released, &learned, err));
     gm_buf_append(&messages->learned, &learned, 1);
     return jansson_status(messages->learned.status != GM_OK, err);
 }

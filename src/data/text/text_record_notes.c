@@ -106,7 +106,7 @@ static void GM_PRINTF(2, 3) warning_append(struct gm_buf *lines, const char *for
 
 /* Suggests a mapping for a field that is misspelt only in case. CSV headers ignore case, but JSON
    keys do not. */
-static void spelling_advise(const char *key, struct gm_buf *lines)
+static void field_case_hint_write(const char *key, struct gm_buf *lines)
 {
     char lower[32] = "";
     for (size_t i = 0; i + 1 < sizeof lower && key[i] != '\0'; i++)
@@ -116,7 +116,7 @@ static void spelling_advise(const char *key, struct gm_buf *lines)
                        key, lower, key);
 }
 
-static void unread_write(const struct gm_record_notes *notes, struct gm_buf *lines)
+static void unused_fields_warn(const struct gm_record_notes *notes, struct gm_buf *lines)
 {
     const char *key, *joint = "These fields are not read: ";
     const json_t *value;
@@ -128,11 +128,11 @@ static void unread_write(const struct gm_record_notes *notes, struct gm_buf *lin
         joint = ", ";
     }
     warning_append(lines, "%s.", notes->unread_more ? " and others" : "");
-    json_object_foreach(notes->unread, key, value) spelling_advise(key, lines);
+    json_object_foreach(notes->unread, key, value) field_case_hint_write(key, lines);
     gm_buf_append(lines, "\n", 1);
 }
 
-static void bypass_advise(const struct gm_record_options *options, struct gm_buf *lines)
+static void columns_hint_write(const struct gm_record_options *options, struct gm_buf *lines)
 {
     warning_append(lines, "{\"instruction\": \"%.40s\"",
                    gm_record_column_name(options->columns, "prompt"));
@@ -146,7 +146,7 @@ void gm_record_notes_write(const struct gm_record_notes *notes,
                            const struct gm_record_options *options, struct gm_buf *lines)
 {
     if (json_object_size(notes->unread) > 0)
-        unread_write(notes, lines);
+        unused_fields_warn(notes, lines);
     for (int i = 0; i < GM_NOTE_COUNT; i++) {
         const uint64_t count = notes->counts[i];
         if (count == 0 || sentences[i] == NULL)
@@ -154,7 +154,7 @@ void gm_record_notes_write(const struct gm_record_notes *notes,
         warning_append(lines, "In %" PRIu64 " record%s, %s", count, count == 1 ? "" : "s",
                        sentences[i]);
         if (i == GM_NOTE_BYPASS)
-            bypass_advise(options, lines);
+            columns_hint_write(options, lines);
         gm_buf_append(lines, ".\n", 2);
     }
 }

@@ -8,7 +8,7 @@
 #include "data/text/text_record_values.h"
 #include "text/chat_json.h"
 
-size_t gm_record_prompt_messages(const json_t *messages)
+size_t gm_record_prompt_message_count(const json_t *messages)
 {
     size_t count = json_array_size(messages);
     while (count > 0 && gm_record_message_is_of(json_array_get(messages, count - 1), "assistant"))
@@ -16,7 +16,7 @@ size_t gm_record_prompt_messages(const json_t *messages)
     return count;
 }
 
-size_t gm_record_prompt_tokens(const struct gm_sample_tokens *tokens)
+size_t gm_record_prompt_token_count(const struct gm_sample_tokens *tokens)
 {
     size_t count = tokens->learned.size_bytes;
     while (count > 0 && tokens->learned.data[count - 1] == 0)
@@ -33,7 +33,7 @@ enum gm_status gm_record_prompt_make(json_t *given, json_t **out, struct gm_erro
                                    : json_pack("[O]", given);
     if (*out == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const size_t count = gm_record_prompt_messages(*out);
+    const size_t count = gm_record_prompt_message_count(*out);
     while (json_array_size(*out) > count)
         (void)json_array_remove(*out, json_array_size(*out) - 1);
     return count > 0 ? GM_OK : gm_error_set(err, GM_INVALID, "the prompt is empty");
@@ -42,7 +42,7 @@ enum gm_status gm_record_prompt_make(json_t *given, json_t **out, struct gm_erro
 enum gm_status gm_record_prompt_ids_cut(struct gm_text_record *record, struct gm_error *err)
 {
     struct gm_sample_tokens *tokens = &record->tokens;
-    const size_t count = gm_record_prompt_tokens(tokens);
+    const size_t count = gm_record_prompt_token_count(tokens);
     int failed = (record->prompt = json_array()) == NULL || tokens->ids.status != GM_OK;
     for (size_t i = 0; failed == 0 && i < count; i++)
         failed = json_array_append_new(
@@ -92,7 +92,7 @@ static json_t *filled_field_choose(const json_t *object, const char *key, const 
 
 /* Returns the rest of `text` after the first occurrence of `value`, or NULL if there is none. White
    space around the value is ignored. */
-static const char *text_after(const char *text, json_t *value)
+static const char *text_after_value(const char *text, json_t *value)
 {
     json_t *string = json_is_number(value) || json_is_boolean(value) ? gm_record_scalar_text(value)
                                                                      : json_incref(value);
@@ -105,9 +105,9 @@ static const char *text_after(const char *text, json_t *value)
     return after;
 }
 
-static const char *text_skip(const char *text, json_t *value)
+static const char *text_skip_past_value(const char *text, json_t *value)
 {
-    const char *after = text_after(text, value);
+    const char *after = text_after_value(text, value);
     return after != NULL ? after : text;
 }
 
@@ -120,21 +120,21 @@ bool gm_record_text_is_answered(const json_t *record)
     if (gm_record_json_get(record, "conversations", JSON_ARRAY, &turns, NULL) != GM_OK ||
         turns == NULL) {
         json_t *instruction = gm_json_field(record, "instruction");
-        text = text_skip(text_skip(text, instruction),
-                         filled_field_choose(record, "input", "context"));
+        text = text_skip_past_value(text_skip_past_value(text, instruction),
+                                    filled_field_choose(record, "input", "context"));
         return instruction != NULL &&
-               text_after(text, filled_field_choose(record, "output", "response")) != NULL;
+               text_after_value(text, filled_field_choose(record, "output", "response")) != NULL;
     }
-    const size_t count = gm_record_prompt_messages(turns);
-    text =
-        text_skip(text, filled_field_choose(json_array_get(turns, count - 1), "content", "value"));
-    const bool answered = text_after(text, filled_field_choose(json_array_get(turns, count),
-                                                               "content", "value")) != NULL;
+    const size_t count = gm_record_prompt_message_count(turns);
+    text = text_skip_past_value(
+        text, filled_field_choose(json_array_get(turns, count - 1), "content", "value"));
+    const bool answered = text_after_value(text, filled_field_choose(json_array_get(turns, count),
+                                                                     "content", "value")) != NULL;
     json_decref(turns);
     return answered;
 }
 
-bool gm_record_prompt_is_solved(const json_t *record, const json_t *text)
+bool gm_record_prompt_ends_in_answer(const json_t *record, const json_t *text)
 {
     static const char *const keys[] = {"answer", "solution", "completion", "output", "response"};
     const struct gm_bytes whole = gm_chat_trim(gm_json_bytes(text));

@@ -6,10 +6,10 @@
 #include "text/chat_template.h"
 
 /* How many of the messages, in any format, come before the answer that ends them. */
-size_t gm_record_prompt_messages(const json_t *messages);
+size_t gm_record_prompt_message_count(const json_t *messages);
 /* Returns how many tokens precede the last stretch that counts in the loss, or the total if none
    do. */
-size_t gm_record_prompt_tokens(const struct gm_sample_tokens *tokens);
+size_t gm_record_prompt_token_count(const struct gm_sample_tokens *tokens);
 
 /* Sets *out to a new list of the messages in `given` that precede the answer. A string becomes a
    user's message. */
@@ -30,6 +30,6 @@ bool gm_record_prompt_is_answered(const json_t *messages, const json_t *columns)
    its instruction or conversation. */
 bool gm_record_text_is_answered(const json_t *record);
 /* Whether the text ends with what another field of the record gives as its answer. */
-bool gm_record_prompt_is_solved(const json_t *record, const json_t *text);
+bool gm_record_prompt_ends_in_answer(const json_t *record, const json_t *text);
 
 #endif

@@ -104,8 +104,8 @@ static enum gm_status fields_fill(struct gm_record_templates *templates, struct 
     return GM_OK;
 }
 
-static void source_remove(const struct gm_record_templates *templates, const char *name,
-                          json_t *record)
+static void source_column_remove(const struct gm_record_templates *templates, const char *name,
+                                 json_t *record)
 {
     char lower[256] = "";
     for (size_t i = 0; templates->table && i + 1 < sizeof lower && name[i] != '\0'; i++)
@@ -125,7 +125,7 @@ enum gm_status gm_record_templates_apply(struct gm_record_templates *templates, 
     const enum gm_status status = f.variables != NULL && f.sources != NULL
                                       ? fields_fill(templates, &f, record, err)
                                       : gm_error_no_memory(err);
-    json_object_foreach(f.sources, name, value) source_remove(templates, name, record);
+    json_object_foreach(f.sources, name, value) source_column_remove(templates, name, record);
     if (templates->keeps_sources)
         f.failed |= json_object_set(record, GM_RECORD_SOURCES, f.sources);
     json_decref(f.variables);

@@ -25,7 +25,7 @@ static bool is_list_of_objects(const char *text)
 
 /* Returns whether more text follows the JSON list at the start of `text`, as in a prompt that
    quotes a conversation and then asks about it. */
-static bool goes_on_after_list(const char *text)
+static bool has_text_after_list(const char *text)
 {
     size_t size = strlen(text);
     while (size > 0 && strchr(" \t\r\n", text[size - 1]) != NULL)
@@ -45,7 +45,7 @@ bool gm_record_holds_list(const char *field, const char *text)
     for (size_t i = 0; i < sizeof turns / sizeof *turns; i++) {
         if (strcmp(field, turns[i]) == 0)
             return is_list_of_objects(text) && has_key(text, "role") && has_key(text, "content") &&
-                   !goes_on_after_list(text);
+                   !has_text_after_list(text);
     }
     return gm_text_record_field_is_list(field);
 }
@@ -121,7 +121,7 @@ enum gm_status gm_record_not_text_refuse(const char *column, const json_t *value
                         column, json_string_value(json_object_get(value, not_text_key)));
 }
 
-void gm_record_value_note(const json_t *value, bool noted[GM_NOTE_COUNT])
+void gm_record_placeholder_detect(const json_t *value, bool noted[GM_NOTE_COUNT])
 {
     const char *text = json_is_string(value) ? json_string_value(value) : "";
     noted[GM_NOTE_NAN] |= strcmp(text, "NaN") == 0 || strcmp(text, "nan") == 0;
@@ -158,7 +158,8 @@ static double number_of(const json_t *value)
     return end != text && end[strspn(end, " ")] == '\0' ? number : NAN;
 }
 
-enum gm_status gm_record_mark_refuse(const char *field, const char *value, struct gm_error *err)
+enum gm_status gm_record_bad_example_refuse(const char *field, const char *value,
+                                            struct gm_error *err)
 {
     return gm_error_set(
         err, GM_UNSUPPORTED,
@@ -176,7 +177,7 @@ static enum gm_status label_check(const char *field, const json_t *value, bool a
     const double number = number_of(value);
     noted[GM_NOTE_LABEL_CLASS] = !isnan(number) && number != 0 && number != 1;
     if (answered && is_false(value))
-        return gm_record_mark_refuse(field, "false", err);
+        return gm_record_bad_example_refuse(field, "false", err);
     noted[GM_NOTE_LABEL_ZERO] = answered && number == 0;
     noted[GM_NOTE_LABEL_DOUBTFUL] = number == 0 || number == -1 || string_is_word(value, "bad") ||
                                     string_is_word(value, "rejected") ||
@@ -184,7 +185,7 @@ static enum gm_status label_check(const char *field, const json_t *value, bool a
     return GM_OK;
 }
 
-enum gm_status gm_record_marks_check(const json_t *record, enum gm_record_kind kind,
+enum gm_status gm_record_label_check(const json_t *record, enum gm_record_kind kind,
                                      bool noted[GM_NOTE_COUNT], struct gm_error *err)
 {
     const bool finished = kind == GM_RECORD_TEXT || kind == GM_RECORD_TOKENS;
@@ -205,7 +206,7 @@ enum gm_status gm_record_marks_check(const json_t *record, enum gm_record_kind k
                                 "remove any that should not be learned",
                                 field, field);
         if (number == 0)
-            return gm_record_mark_refuse(field, is_false(value) ? "false" : "0", err);
+            return gm_record_bad_example_refuse(field, is_false(value) ? "false" : "0", err);
     }
     return GM_OK;
 }

@@ -28,13 +28,14 @@ enum gm_status gm_record_not_text_refuse(const char *column, const json_t *value
 
 /* Sets a warning if a string probably stands for something else, such as "NaN" for a missing
    value. */
-void gm_record_value_note(const json_t *value, bool noted[GM_NOTE_COUNT]);
+void gm_record_placeholder_detect(const json_t *value, bool noted[GM_NOTE_COUNT]);
 
 /* Returns GM_UNSUPPORTED if a field marks the record as a bad example, or gives it a weight. An
    ambiguous field only sets a warning. */
-enum gm_status gm_record_marks_check(const json_t *record, enum gm_record_kind kind,
+enum gm_status gm_record_label_check(const json_t *record, enum gm_record_kind kind,
                                      bool noted[GM_NOTE_COUNT], struct gm_error *err) GM_MUST_USE;
 /* Sets the error for a record that is marked as a bad example because `field` has this `value`. */
-enum gm_status gm_record_mark_refuse(const char *field, const char *value, struct gm_error *err);
+enum gm_status gm_record_bad_example_refuse(const char *field, const char *value,
+                                            struct gm_error *err);
 
 #endif

@@ -63,7 +63,7 @@ static enum gm_status row_end(struct gm_text_rows *rows, struct gm_error *err)
     return GM_OK;
 }
 
-enum gm_status gm_text_rows_break(struct gm_text_rows *rows, struct gm_error *err)
+enum gm_status gm_text_rows_end_row(struct gm_text_rows *rows, struct gm_error *err)
 {
     rows->follows = false;
     return row_end(rows, err);
@@ -73,7 +73,7 @@ enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sampl
                                 bool alone, struct gm_error *err)
 {
     if (alone)
-        GM_TRY(gm_text_rows_break(rows, err));
+        GM_TRY(gm_text_rows_end_row(rows, err));
     for (size_t i = 0; i < lesson->learned.size_bytes; i++) {
         if (rows->follows)
             token_append(rows, rows->before, target_at(lesson, i));
@@ -85,7 +85,7 @@ enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sampl
         if (alone)
             break;
     }
-    return alone ? gm_text_rows_break(rows, err) : GM_OK;
+    return alone ? gm_text_rows_end_row(rows, err) : GM_OK;
 }
 
 static void sequence_fill(struct gm_text_rows *rows, const struct gm_sample_tokens *tokens)

@@ -29,7 +29,7 @@ enum gm_status gm_text_rows_open(struct gm_text_rows *rows, struct gm_blob_store
 enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sample_tokens *lesson,
                                 bool alone, struct gm_error *err) GM_MUST_USE;
 /* Ends the current row, so that the next tokens start a new text. */
-enum gm_status gm_text_rows_break(struct gm_text_rows *rows, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_text_rows_end_row(struct gm_text_rows *rows, struct gm_error *err) GM_MUST_USE;
 /* Writes a preference pair as one row. Each half holds the first `seq` / 2 tokens of one
    sequence. */
 enum gm_status gm_text_rows_add_pair(struct gm_text_rows *rows,

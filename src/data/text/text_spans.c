@@ -9,7 +9,7 @@ enum { TOKEN_BYTES = 4 };
 static void token_add(struct gm_text_spans *out, const struct gm_tokenizer *tokenizer, uint32_t id,
                       bool learned)
 {
-    const struct gm_bytes text = gm_tokenizer_text(tokenizer, id);
+    const struct gm_bytes text = gm_tokenizer_token_text(tokenizer, id);
     if (out->count == 0 || out->spans[out->count - 1].learned != learned)
         out->spans[out->count++] =
             (struct gm_text_span){.learned = learned, .from = out->text.size_bytes};

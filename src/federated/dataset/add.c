@@ -27,7 +27,7 @@ struct addition {
     struct gm_site_record record;
     struct gm_table_facts {
         uint64_t size_bytes;
-        struct gm_buf header, names; /* Kept for gm_site_appended_make. */
+        struct gm_buf header, names; /* Kept for gm_site_appended_files_create. */
     } table;
 };
 
@@ -51,7 +51,7 @@ static enum gm_status exported_arrays_import(struct addition *add, const char *x
     return status;
 }
 
-static enum gm_status arrays_take(struct addition *add, struct gm_error *err)
+static enum gm_status npy_arrays_import(struct addition *add, struct gm_error *err)
 {
     const uint64_t rows = 1;
     const bool classes = add->policy.columns.classes > 0;
@@ -78,7 +78,7 @@ static enum gm_status person_numbers_store(struct addition *add, const uint32_t 
                              &add->record.people, err);
 }
 
-static enum gm_status people_take(struct addition *add, struct gm_error *err)
+static enum gm_status people_file_import(struct addition *add, struct gm_error *err)
 {
     const uint64_t rows = add->data.fields[0].desc.dims[0];
     char *path = gm_path_join(add->path, "people.txt");
@@ -102,7 +102,7 @@ struct reading {
     uint64_t rows;
 };
 
-static void row_take(struct reading *reading)
+static void parsed_row_append(struct reading *reading)
 {
     const struct gm_person_row row = {reading->table.who, (uint32_t)reading->rows++};
     gm_buf_append(&reading->inputs, reading->table.inputs,
@@ -111,8 +111,8 @@ static void row_take(struct reading *reading)
     gm_buf_append(&reading->people, &row, sizeof row);
 }
 
-static enum gm_status lines_take(struct addition *add, struct reading *reading,
-                                 struct gm_bytes text, struct gm_error *err)
+static enum gm_status table_lines_parse(struct addition *add, struct reading *reading,
+                                        struct gm_bytes text, struct gm_error *err)
 {
     struct gm_buf *header = &add->table.header;
     struct gm_bytes line;
@@ -123,7 +123,7 @@ static enum gm_status lines_take(struct addition *add, struct reading *reading,
         if (status != GM_OK)
             return gm_error_at(err, status, "%s:%llu", add->path, number);
         if (found) {
-            row_take(reading);
+            parsed_row_append(reading);
             /* This is the header, or the "sep=" line before it. */
         } else if (!gm_csv_row_empty(line)) {
             gm_buf_append(header, "\n", header->size_bytes > 0);
@@ -141,8 +141,8 @@ static enum gm_status lines_take(struct addition *add, struct reading *reading,
                : gm_error_no_memory_for(err, add->path);
 }
 
-static enum gm_status fields_put(struct addition *add, const struct reading *reading,
-                                 struct gm_error *err)
+static enum gm_status inputs_and_targets_store(struct addition *add, const struct reading *reading,
+                                               struct gm_error *err)
 {
     const struct gm_site_columns *columns = &add->policy.columns;
     const uint64_t x[2] = {reading->rows, columns->count}, y[2] = {reading->rows, 1};
@@ -187,7 +187,7 @@ static enum gm_status columns_check(const struct addition *add, struct gm_bytes 
                         (const char *)first.data);
 }
 
-static enum gm_status table_take(struct addition *add, struct gm_error *err)
+static enum gm_status table_file_import(struct addition *add, struct gm_error *err)
 {
     struct reading reading = {.rows = 0};
     struct gm_buf text;
@@ -201,9 +201,9 @@ static enum gm_status table_take(struct addition *add, struct gm_error *err)
     if (status == GM_OK)
         status = gm_site_table_open(&reading.table, &add->policy.columns, err);
     if (status == GM_OK)
-        status = lines_take(add, &reading, gm_buf_view(&text), err);
+        status = table_lines_parse(add, &reading, gm_buf_view(&text), err);
     if (status == GM_OK)
-        status = fields_put(add, &reading, err);
+        status = inputs_and_targets_store(add, &reading, err);
     if (status == GM_OK)
         status = people_numbers_assign(add, &reading, err);
     gm_site_table_close(&reading.table);
@@ -215,7 +215,8 @@ static enum gm_status table_take(struct addition *add, struct gm_error *err)
 /* ---- adding texts ---- */
 
 /* Stores the raw text, since its tokens depend on each job's tokenizer. */
-static enum gm_status text_put(struct addition *add, struct gm_bytes text, struct gm_error *err)
+static enum gm_status raw_text_store(struct addition *add, struct gm_bytes text,
+                                     struct gm_error *err)
 {
     const uint64_t size = text.size_bytes;
     for (uint32_t i = 0; i < 2; i++) {
@@ -240,7 +241,7 @@ static enum gm_status text_people_numbers_assign(struct addition *add, const str
     return status;
 }
 
-static enum gm_status texts_take(struct addition *add, struct gm_error *err)
+static enum gm_status text_records_import(struct addition *add, struct gm_error *err)
 {
     struct gm_buf people, text;
     gm_buf_init(&people, SIZE_MAX);
@@ -251,7 +252,7 @@ static enum gm_status texts_take(struct addition *add, struct gm_error *err)
     if (status == GM_OK)
         status = text_people_numbers_assign(add, &people, err);
     if (status == GM_OK)
-        status = text_put(add, gm_buf_view(&text), err);
+        status = raw_text_store(add, gm_buf_view(&text), err);
     gm_buf_fini(&people);
     gm_buf_fini(&text);
     return status;
@@ -259,7 +260,7 @@ static enum gm_status texts_take(struct addition *add, struct gm_error *err)
 
 /* ---- storing the dataset ---- */
 
-static struct gm_slice slice_of(const struct gm_dataset_field *field)
+static struct gm_slice field_row_slice(const struct gm_dataset_field *field)
 {
     return (struct gm_slice){.kind = GM_SLICE_ROWS,
                              .root = field->root,
@@ -281,8 +282,8 @@ static struct gm_hash record_make(struct addition *add)
                            .hides = add->policy.peer_count > 0,
                            .key = add->key};
     card.sum_version = card.hides && !add->policy.allow_secagg_v1 ? GM_SECAGG_V2 : GM_SECAGG_V1;
-    record->x = slice_of(&add->data.fields[0]);
-    record->y = slice_of(&add->data.fields[1]);
+    record->x = field_row_slice(&add->data.fields[0]);
+    record->y = field_row_slice(&add->data.fields[1]);
     gm_random_fill(record->secret, sizeof record->secret);
     gm_blake3_init_keyed(&hasher, record->secret);
     gm_blake3_update(&hasher, record->x.root.bytes, GM_HASH_SIZE);
@@ -320,9 +321,9 @@ static enum gm_status files_write(struct addition *add, const char *folder, cons
     enum gm_status status = gm_dir_make(folder, 0700, err);
     gm_site_appended_remove(folder);
     if (status == GM_OK && add->table.names.size_bytes > 0)
-        status = gm_site_appended_make(folder, &commitment, add->table.size_bytes,
-                                       gm_buf_view(&add->table.header),
-                                       gm_buf_view(&add->table.names), err);
+        status = gm_site_appended_files_create(folder, &commitment, add->table.size_bytes,
+                                               gm_buf_view(&add->table.header),
+                                               gm_buf_view(&add->table.names), err);
     if (status == GM_OK)
         status = policy_file_copy(folder, policy_path, err);
     if (status == GM_OK)
@@ -330,18 +331,18 @@ static enum gm_status files_write(struct addition *add, const char *folder, cons
     return status;
 }
 
-static enum gm_status addition_do(struct addition *add, const char *policy_path,
-                                  struct gm_error *err)
+static enum gm_status dataset_import_and_save(struct addition *add, const char *policy_path,
+                                              struct gm_error *err)
 {
     struct gm_file_info info;
     GM_TRY(gm_path_info(add->path, &info, err));
     if (info.kind == GM_KIND_FOLDER) {
-        GM_TRY(arrays_take(add, err));
-        GM_TRY(people_take(add, err));
+        GM_TRY(npy_arrays_import(add, err));
+        GM_TRY(people_file_import(add, err));
     } else if (add->policy.columns.count == 0 && gm_dataset_has_texts(add->path)) {
-        GM_TRY(texts_take(add, err));
+        GM_TRY(text_records_import(add, err));
     } else {
-        GM_TRY(table_take(add, err));
+        GM_TRY(table_file_import(add, err));
     }
     char *folder = gm_site_path(add->private_dir, "sets", add->name);
     const enum gm_status status = folder != NULL ? files_write(add, folder, policy_path, err)
@@ -389,7 +390,7 @@ enum gm_status gm_site_dataset_add(const char *private_dir, const char *name, co
     if (status == GM_OK)
         status = gm_blob_store_open(blobs, 0, &add.store, err);
     if (status == GM_OK)
-        status = addition_do(&add, policy_path, err);
+        status = dataset_import_and_save(&add, policy_path, err);
     gm_blob_store_close(add.store);
     gm_mem_free(blobs);
     gm_buf_fini(&add.table.header);

@@ -26,9 +26,9 @@ static enum gm_status file_put(const char *folder, const char *name, struct gm_b
     return status;
 }
 
-enum gm_status gm_site_appended_make(const char *folder, const struct gm_hash *commitment,
-                                     uint64_t at_bytes, struct gm_bytes header, struct gm_bytes who,
-                                     struct gm_error *err)
+enum gm_status gm_site_appended_files_create(const char *folder, const struct gm_hash *commitment,
+                                             uint64_t at_bytes, struct gm_bytes header,
+                                             struct gm_bytes who, struct gm_error *err)
 {
     uint8_t head[HEAD_BYTES];
     memcpy(head, commitment->bytes, GM_HASH_SIZE);
@@ -115,7 +115,8 @@ void gm_site_appended_fini(struct gm_site_appended *joined)
 /* ---- writing ---- */
 
 /* Truncates the file after its last whole record, and positions it there for appending. */
-static enum gm_status end_find(struct gm_site_appender *joiner, struct gm_error *err)
+static enum gm_status file_truncate_to_last_record(struct gm_site_appender *joiner,
+                                                   struct gm_error *err)
 {
     const uint64_t row_bytes = row_bytes_of(joiner->input_count);
     uint8_t place[8];
@@ -155,7 +156,7 @@ enum gm_status gm_site_appender_open(const char *folder, uint32_t input_count,
     if (status == GM_OK)
         status = gm_file_lock(out->path, &out->lock, err);
     if (status == GM_OK)
-        status = end_find(out, err);
+        status = file_truncate_to_last_record(out, err);
     if (status != GM_OK)
         gm_site_appender_close(out);
     return status;

@@ -31,9 +31,9 @@ struct gm_site_appender {
 
 /* Creates the files of a new dataset, with no appended records yet. `who` has the hash of each
    person's name once, in the order of their numbers. */
-enum gm_status gm_site_appended_make(const char *folder, const struct gm_hash *commitment,
-                                     uint64_t at_bytes, struct gm_bytes header, struct gm_bytes who,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_site_appended_files_create(const char *folder, const struct gm_hash *commitment,
+                                             uint64_t at_bytes, struct gm_bytes header,
+                                             struct gm_bytes who, struct gm_error *err) GM_MUST_USE;
 void gm_site_appended_remove(const char *folder);
 
 /* Reads at most `most` appended records, or none if the file is missing. `inputs` is the number of

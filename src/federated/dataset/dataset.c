@@ -158,8 +158,8 @@ enum gm_status gm_site_dataset_upgrade(const char *private_dir, const char *name
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "dataset \"%s\"", name);
 }
 
-bool gm_site_dataset_warning(const struct gm_site_dataset *set, const char *dir,
-                             char out[static GM_SITE_WARNING_SIZE])
+bool gm_site_dataset_needs_upgrade(const struct gm_site_dataset *set, const char *dir,
+                                   char out[static GM_SITE_WARNING_SIZE])
 {
     /* The user pastes this command into a shell, so a folder with special characters is shown as
        DIR. */
@@ -176,8 +176,8 @@ bool gm_site_dataset_warning(const struct gm_site_dataset *set, const char *dir,
 
 /* ---- opening a dataset ---- */
 
-static enum gm_status people_open(struct gm_site_dataset *set, const struct gm_hash *root,
-                                  struct gm_error *err)
+static enum gm_status rows_by_person_load(struct gm_site_dataset *set, const struct gm_hash *root,
+                                          struct gm_error *err)
 {
     uint64_t size_bytes = 0;
     if (!gm_blob_store_has(set->data.store, root, &size_bytes))
@@ -198,7 +198,7 @@ static enum gm_status people_open(struct gm_site_dataset *set, const struct gm_h
     return status;
 }
 
-static enum gm_status set_fill(struct gm_site_dataset *set, struct gm_error *err)
+static enum gm_status dataset_load(struct gm_site_dataset *set, struct gm_error *err)
 {
     const char *folder = set->folder;
     struct gm_site_record record;
@@ -210,7 +210,7 @@ static enum gm_status set_fill(struct gm_site_dataset *set, struct gm_error *err
     set->data.fields[0] = (struct gm_dataset_field){record.x.root, record.x.desc};
     set->data.fields[1] = (struct gm_dataset_field){record.y.root, record.y.desc};
     if (set->data.store != NULL)
-        GM_TRY(people_open(set, &record.people, err));
+        GM_TRY(rows_by_person_load(set, &record.people, err));
     char *policy = gm_path_join(folder, "policy.json");
     enum gm_status status = policy != NULL ? gm_site_policy_load(policy, &set->policy, err)
                                            : gm_error_no_memory_for(err, folder);
@@ -225,7 +225,7 @@ enum gm_status gm_site_dataset_open(const char *private_dir, const char *name,
     *out = (struct gm_site_dataset){.data = {.store = store}};
     out->folder = gm_site_path(private_dir, "sets", name);
     const enum gm_status status =
-        out->folder != NULL ? set_fill(out, err) : gm_error_no_memory_for(err, name);
+        out->folder != NULL ? dataset_load(out, err) : gm_error_no_memory_for(err, name);
     if (status != GM_OK)
         gm_site_dataset_close(out);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "dataset \"%s\"", name);

@@ -30,7 +30,7 @@ struct follower {
 
 /* ---- people ---- */
 
-static int who_compare(const void *a, const void *b)
+static int person_hashes_compare(const void *a, const void *b)
 {
     const struct gm_person_row *first = a, *second = b;
     return gm_hash_compare(&first->who, &second->who);
@@ -55,7 +55,7 @@ static enum gm_status people_read(struct follower *f, const char *folder, struct
     }
     gm_buf_fini(&names);
     if (status == GM_OK)
-        qsort(f->people, f->people_count, sizeof *f->people, who_compare);
+        qsort(f->people, f->people_count, sizeof *f->people, person_hashes_compare);
     return status;
 }
 
@@ -68,7 +68,7 @@ static void user_notify(struct follower *f, const char *what)
     f->tell(f->ctx, text);
 }
 
-static void line_take(struct follower *f, struct gm_bytes line)
+static void line_parse_and_append(struct follower *f, struct gm_bytes line)
 {
     struct gm_error err = {.text = ""};
     bool found;
@@ -82,7 +82,7 @@ static void line_take(struct follower *f, struct gm_bytes line)
         return;
     const struct gm_person_row wanted = {.who = f->table.who};
     const struct gm_person_row *person =
-        bsearch(&wanted, f->people, f->people_count, sizeof wanted, who_compare);
+        bsearch(&wanted, f->people, f->people_count, sizeof wanted, person_hashes_compare);
     if (person == NULL) {
         if (f->out->strange++ == 0)
             user_notify(
@@ -110,14 +110,14 @@ static bool line_next(const struct follower *f, struct gm_bytes *rest, bool ende
     return true;
 }
 
-static void lines_take(struct follower *f, bool ended)
+static void buffered_lines_consume(struct follower *f, bool ended)
 {
     struct gm_bytes rest = gm_buf_view(&f->text), line;
     for (size_t before = rest.size_bytes; line_next(f, &rest, ended, &line);
          before = rest.size_bytes) {
         f->joiner.at_bytes += f->grows ? before - rest.size_bytes : 0;
         if (!f->midway)
-            line_take(f, line);
+            line_parse_and_append(f, line);
         f->midway = false;
     }
     if (rest.size_bytes > 0)
@@ -128,7 +128,7 @@ static void lines_take(struct follower *f, bool ended)
 /* ---- reading ---- */
 
 /* Reads the next chunk of the source. *more says whether any bytes arrived. */
-static enum gm_status piece_read(struct follower *f, bool *more, struct gm_error *err)
+static enum gm_status source_chunk_read(struct follower *f, bool *more, struct gm_error *err)
 {
     uint8_t *room = gm_buf_extend(&f->text, PIECE_BYTES);
     if (room == NULL)
@@ -157,8 +157,8 @@ static enum gm_status lines_follow(struct follower *f, struct gm_error *err)
 {
     bool more = false;
     for (;;) {
-        GM_TRY(piece_read(f, &more, err));
-        lines_take(f, !more && !f->grows);
+        GM_TRY(source_chunk_read(f, &more, err));
+        buffered_lines_consume(f, !more && !f->grows);
         GM_TRY(gm_site_appender_write(&f->joiner, err));
         if (!more && !f->grows)
             return GM_OK;

@@ -72,7 +72,8 @@ static float value_scale_to_range(const struct gm_site_column *column, double va
     return (float)(2 * fmin(fmax(part, 0), 1) - 1);
 }
 
-static enum gm_status target_take(struct gm_site_table *table, double value, struct gm_error *err)
+static enum gm_status target_value_set(struct gm_site_table *table, double value,
+                                       struct gm_error *err)
 {
     const uint64_t classes = table->columns->classes;
     const float real = (float)value;
@@ -87,15 +88,15 @@ static enum gm_status target_take(struct gm_site_table *table, double value, str
     return GM_OK;
 }
 
-static enum gm_status cell_take(struct gm_site_table *table, uint32_t role, const char *text,
-                                struct gm_error *err)
+static enum gm_status cell_parse(struct gm_site_table *table, uint32_t role, const char *text,
+                                 struct gm_error *err)
 {
     const struct gm_site_columns *columns = table->columns;
     const struct gm_bytes bytes = {(const uint8_t *)text, strlen(text)};
     double value = 0;
     if (role == ROLE_NONE || (role == ROLE_PERSON && gm_people_name_hash(bytes, &table->who)))
         return GM_OK;
-    if (role < ROLE_NONE && gm_csv_missing(text)) {
+    if (role < ROLE_NONE && gm_csv_is_missing_value(text)) {
         table->inputs[role] = 0;
         return GM_OK;
     }
@@ -104,7 +105,7 @@ static enum gm_status cell_take(struct gm_site_table *table, uint32_t role, cons
     if (number_read(table, text, &value, err) != GM_OK)
         return gm_error_at(err, GM_INVALID, "%s", role_name(columns, role));
     if (role == ROLE_TARGET)
-        return target_take(table, value, err);
+        return target_value_set(table, value, err);
     const struct gm_site_column *column = &columns->inputs[role];
     table->inputs[role] = value_scale_to_range(column, value);
     table->met[role] |=
@@ -132,11 +133,11 @@ static enum gm_status field_take(struct gm_site_table *table, const json_t *reco
                             role_name(table->columns, role));
     if (role < ROLE_NONE && value != NULL)
         table->met[role] |= MET_NAME;
-    return cell_take(table, role, text, err);
+    return cell_parse(table, role, text, err);
 }
 
-static enum gm_status object_take(struct gm_site_table *table, struct gm_bytes line,
-                                  struct gm_error *err)
+static enum gm_status json_record_parse(struct gm_site_table *table, struct gm_bytes line,
+                                        struct gm_error *err)
 {
     json_t *record;
     int within;
@@ -174,8 +175,8 @@ static enum gm_status roles_find(const struct gm_site_table *table, uint32_t *ro
 }
 
 /* Takes the line as the header if it is one, and otherwise leaves the table as it was. */
-static enum gm_status header_try(struct gm_site_table *table, struct gm_bytes line,
-                                 const char **lacks, struct gm_error *err)
+static enum gm_status header_parse_if_present(struct gm_site_table *table, struct gm_bytes line,
+                                              const char **lacks, struct gm_error *err)
 {
     struct gm_csv *csv = &table->csv;
     const char separator = csv->separator;
@@ -202,8 +203,8 @@ static enum gm_status header_try(struct gm_site_table *table, struct gm_bytes li
     return GM_OK;
 }
 
-static enum gm_status cells_take(struct gm_site_table *table, struct gm_bytes line,
-                                 struct gm_error *err)
+static enum gm_status csv_row_parse(struct gm_site_table *table, struct gm_bytes line,
+                                    struct gm_error *err)
 {
     GM_TRY(gm_csv_split(&table->csv, line, table->cell_count, err));
     for (size_t i = 0; i < table->cell_count; i++) {
@@ -212,7 +213,7 @@ static enum gm_status cells_take(struct gm_site_table *table, struct gm_bytes li
         (void)snprintf(text, sizeof text, "%.*s",
                        (int)(cell.size_bytes < CELL_SIZE ? cell.size_bytes : CELL_SIZE),
                        (const char *)cell.data);
-        GM_TRY(cell_take(table, table->roles[i], text, err));
+        GM_TRY(cell_parse(table, table->roles[i], text, err));
     }
     return GM_OK;
 }
@@ -243,14 +244,14 @@ enum gm_status gm_site_table_line_parse(struct gm_site_table *table, struct gm_b
     }
     table->begun = true;
     if (first && line.data[0] != '{')
-        GM_TRY(header_try(table, line, &lacks, err));
+        GM_TRY(header_parse_if_present(table, line, &lacks, err));
     *found = lacks != NULL;
     if (!*found)
         return GM_OK;
     if (line.data[0] == '{')
-        return object_take(table, line, err);
+        return json_record_parse(table, line, err);
     if (table->cell_count > 0)
-        return cells_take(table, line, err);
+        return csv_row_parse(table, line, err);
     return gm_error_set(err, GM_INVALID, "the first line names no column \"%s\": it reads %.*s",
                         lacks, (int)(line.size_bytes < 100 ? line.size_bytes : 100),
                         (const char *)line.data);

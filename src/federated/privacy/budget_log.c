@@ -69,8 +69,8 @@ static enum gm_status entry_read(struct gm_bytes bytes, struct gm_spending *out,
     return gm_cbor_read_done(&reader);
 }
 
-static enum gm_status entry_note(struct gm_budget_log *ledger, const struct gm_spending *entry,
-                                 struct gm_error *err)
+static enum gm_status entry_append_in_memory(struct gm_budget_log *ledger,
+                                             const struct gm_spending *entry, struct gm_error *err)
 {
     struct gm_spending *entries =
         gm_mem_resize(ledger->entries, ledger->count + 1, sizeof *entries);
@@ -82,13 +82,13 @@ static enum gm_status entry_note(struct gm_budget_log *ledger, const struct gm_s
     return GM_OK;
 }
 
-static enum gm_status entry_take(void *ctx, uint64_t index, struct gm_bytes leaf,
-                                 struct gm_error *err)
+static enum gm_status log_leaf_load(void *ctx, uint64_t index, struct gm_bytes leaf,
+                                    struct gm_error *err)
 {
     struct gm_spending entry;
     (void)index;
     GM_TRY(entry_read(leaf, &entry, err));
-    return entry_note(ctx, &entry, err);
+    return entry_append_in_memory(ctx, &entry, err);
 }
 
 static enum gm_status checkpoint_read(const struct gm_budget_log *ledger, struct gm_vkey *vkey,
@@ -116,7 +116,7 @@ enum gm_status gm_budget_log_open(struct gm_budget_log *ledger, const char *fold
     if (status == GM_OK)
         status = checkpoint_read(ledger, &vkey, &checkpoint, err);
     if (status == GM_OK)
-        status = gm_tlog_scan(ledger->folder, &checkpoint, entry_take, ledger, err);
+        status = gm_tlog_scan(ledger->folder, &checkpoint, log_leaf_load, ledger, err);
     if (status != GM_OK)
         gm_budget_log_close(ledger);
     return status;
@@ -156,7 +156,7 @@ enum gm_status gm_budget_log_add(struct gm_budget_log *ledger, const struct gm_s
     GM_TRY(status);
     GM_TRY(gm_tlog_writer_publish(ledger->log, spendings->unix_s * 1000, err));
     for (size_t i = 0; i < count; i++)
-        GM_TRY(entry_note(ledger, &spendings[i], err));
+        GM_TRY(entry_append_in_memory(ledger, &spendings[i], err));
     return GM_OK;
 }
 

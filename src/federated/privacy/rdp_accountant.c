@@ -29,7 +29,7 @@ static double log_choose(int n, int k)
 }
 
 /* Returns the RDP cost of one step at an integer Renyi order. */
-static double cost_of(const struct gm_rdp_step *step, int order)
+static double step_rdp_cost(const struct gm_rdp_step *step, int order)
 {
     const double variance = step->noise * step->noise;
     double sum = -INFINITY;
@@ -49,7 +49,7 @@ void gm_rdp_add(struct gm_rdp *budget, const struct gm_rdp_step *step)
     const int known = last->noise > 0 && last->rate == step->rate && last->noise == step->noise;
     for (int order = GM_RDP_ORDER_MIN; order <= GM_RDP_ORDER_MAX; order++) {
         if (!known)
-            budget->cost[order] = cost_of(step, order);
+            budget->cost[order] = step_rdp_cost(step, order);
         budget->spent[order] += budget->cost[order];
     }
     budget->last = *step;

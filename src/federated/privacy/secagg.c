@@ -25,7 +25,7 @@ static const uint8_t *seed_hash_at(const struct gm_task_secagg *sum, const uint8
 static size_t revealed_share_offset(const struct gm_task_secagg *sum, uint32_t site,
                                     uint32_t secret)
 {
-    return site * gm_secagg_help_bytes(sum->count) + (size_t)secret * GM_SECAGG_SECRET_BYTES;
+    return site * gm_secagg_unmask_row_bytes(sum->count) + (size_t)secret * GM_SECAGG_SECRET_BYTES;
 }
 
 static struct gm_hash seed_hash(const uint8_t secret[static GM_SECAGG_SECRET_BYTES])
@@ -104,7 +104,7 @@ static bool shares_seal(const struct gm_task_secagg *sum, const struct gm_key *k
         whole = gm_secagg_seal_key(sum, key, sum->own, i, print, &pair);
         if (whole)
             gm_noise_seal(&pair.cipher, 0, round,
-                          (struct gm_bytes){row, gm_secagg_help_bytes(sum->count)}, row);
+                          (struct gm_bytes){row, gm_secagg_unmask_row_bytes(sum->count)}, row);
         gm_pair_wipe(&pair);
     }
     return whole;
@@ -157,7 +157,8 @@ enum gm_status gm_secagg_shares_reveal(const struct gm_task_secagg *sum, const s
     uint8_t given[GM_SECAGG_SITES_MAX * GM_SECAGG_SECRET_BYTES];
     uint32_t opened = 0;
     memset(help, 0,
-           gm_secagg_help_rows(sum->count, sum->version) * gm_secagg_help_bytes(sum->count));
+           gm_secagg_unmask_row_count(sum->count, sum->version) *
+               gm_secagg_unmask_row_bytes(sum->count));
     if (came < gm_secagg_threshold(sum->count))
         return gm_error_set(err, GM_REFUSED,
                             "secure aggregation: only %u of %u sites responded, and their sum "

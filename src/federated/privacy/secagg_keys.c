@@ -8,7 +8,7 @@
 
 /* Hashes the task without the parts that differ between sites, or between a site's MASK and HELP
    tasks: the site's position, its dataset, and the shares that a HELP task reads first. */
-static enum gm_status common_hash(const struct gm_task *task, struct gm_hash *out)
+static enum gm_status site_independent_task_hash(const struct gm_task *task, struct gm_hash *out)
 {
     const uint32_t skipped = task->sum.part == GM_SECAGG_HELP ? task->sum.count : 0;
     struct gm_task common = *task;
@@ -32,7 +32,7 @@ enum gm_status gm_secagg_round_derive(const struct gm_task *task, struct gm_task
                                       struct gm_error *err)
 {
     *out = task->sum;
-    if (out->version == GM_SECAGG_V1 || common_hash(task, &out->round) == GM_OK)
+    if (out->version == GM_SECAGG_V1 || site_independent_task_hash(task, &out->round) == GM_OK)
         return GM_OK;
     return gm_error_set(err, GM_NO_MEMORY, "secure aggregation: not enough memory");
 }
@@ -81,15 +81,16 @@ bool gm_secagg_seal_key(const struct gm_task_secagg *sum, const struct gm_key *k
                               print, out);
 }
 
-bool gm_secagg_view_pad(const struct gm_task_secagg *sum, const struct gm_key *key, uint32_t from,
-                        uint32_t to, const struct gm_hash *view, struct gm_pair *out)
+bool gm_secagg_view_pad_derive(const struct gm_task_secagg *sum, const struct gm_key *key,
+                               uint32_t from, uint32_t to, const struct gm_hash *view,
+                               struct gm_pair *out)
 {
     return pair_secret_derive(sum, key, "gradmill 2026-12-26 secure aggregation pad 2", from, to,
                               view->bytes, out);
 }
 
-bool gm_secagg_view_seed(const struct gm_task_secagg *sum, const struct gm_key *key,
-                         const struct gm_hash *view, struct gm_pair *out)
+bool gm_secagg_view_seed_derive(const struct gm_task_secagg *sum, const struct gm_key *key,
+                                const struct gm_hash *view, struct gm_pair *out)
 {
     return pair_secret_derive(sum, key, "gradmill 2026-12-26 secure aggregation lock 2", sum->own,
                               sum->own, view->bytes, out);

@@ -28,12 +28,13 @@ bool gm_secagg_seal_key(const struct gm_task_secagg *sum, const struct gm_key *k
                         struct gm_pair *out) GM_MUST_USE;
 /* Sets out->seed to a one-time pad that the two sites agree on only if they have the same `view` of
    the round (federated/privacy/secagg_view.h). */
-bool gm_secagg_view_pad(const struct gm_task_secagg *sum, const struct gm_key *key, uint32_t from,
-                        uint32_t to, const struct gm_hash *view, struct gm_pair *out) GM_MUST_USE;
+bool gm_secagg_view_pad_derive(const struct gm_task_secagg *sum, const struct gm_key *key,
+                               uint32_t from, uint32_t to, const struct gm_hash *view,
+                               struct gm_pair *out) GM_MUST_USE;
 
 /* Sets out->seed to a secret that only this site knows, and that differs for each view of the
    round. */
-bool gm_secagg_view_seed(const struct gm_task_secagg *sum, const struct gm_key *key,
-                         const struct gm_hash *view, struct gm_pair *out) GM_MUST_USE;
+bool gm_secagg_view_seed_derive(const struct gm_task_secagg *sum, const struct gm_key *key,
+                                const struct gm_hash *view, struct gm_pair *out) GM_MUST_USE;
 
 #endif

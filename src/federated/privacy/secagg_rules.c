@@ -29,7 +29,8 @@ uint32_t gm_site_federation_size(const struct gm_site_policy *policy,
 /* Returns the fewest sites that a job must name. The default is two thirds of the federation, so
    that the broker cannot choose a few sites of which a third collude with it. That default does not
    apply to version 1, whose running jobs would break. */
-static uint32_t sites_min(const struct gm_site_dataset *set, enum gm_secagg_version version)
+static uint32_t required_site_count(const struct gm_site_dataset *set,
+                                    enum gm_secagg_version version)
 {
     const struct gm_site_policy *policy = &set->policy;
     if (policy->min_sites > 0)
@@ -74,10 +75,10 @@ static enum gm_status sum_check(const struct gm_site_dataset *set, const struct 
                             "it refuses version 1 of secure aggregation: submit the job again with "
                             "the dataset's current line, which ends in \":v2\"");
     GM_TRY(keys_check(set, sum, err));
-    if (sum->count < sites_min(set, sum->version))
+    if (sum->count < required_site_count(set, sum->version))
         return gm_error_set(err, GM_REFUSED,
                             "the job has %u sites, and its policy asks for %u (\"min_sites\")",
-                            sum->count, sites_min(set, sum->version));
+                            sum->count, required_site_count(set, sum->version));
     return GM_OK;
 }
 

@@ -68,12 +68,12 @@ static enum gm_status rows_read(const struct sum_run *run, uint32_t first, uint3
 
 /* ---- outputs ---- */
 
-static enum gm_status output_put(const struct sum_run *run, void *data, struct gm_task_result *out,
-                                 struct gm_error *err)
+static enum gm_status output_tensor_store(const struct sum_run *run, void *data,
+                                          struct gm_task_result *out, struct gm_error *err)
 {
     const struct gm_output *output = &run->program->outputs[out->output_count];
     const struct gm_tensor tensor = {run->program->values[output->value], data};
-    return gm_site_output_put(run->place, &tensor, out, err);
+    return gm_site_output_store(run->place, &tensor, out, err);
 }
 
 static enum gm_status revealed_shares_make(struct gm_site *site, const struct gm_site_dataset *set,
@@ -94,20 +94,20 @@ static enum gm_status revealed_shares_output(struct gm_site *site,
                                              struct gm_task_result *out, struct gm_error *err)
 {
     const struct gm_task_secagg *sum = &run->task->sum;
-    uint8_t *help =
-        gm_mem_new(gm_secagg_help_rows(sum->count, sum->version), gm_secagg_help_bytes(sum->count));
+    uint8_t *help = gm_mem_new(gm_secagg_unmask_row_count(sum->count, sum->version),
+                               gm_secagg_unmask_row_bytes(sum->count));
     enum gm_status status = help != NULL ? GM_OK : gm_error_no_memory_for(err, "the private data");
     if (status == GM_OK && set != NULL)
         status = revealed_shares_make(site, set, run, help, err);
     if (status == GM_OK)
-        status = output_put(run, help, out, err);
+        status = output_tensor_store(run, help, out, err);
     gm_mem_free(help);
     return status;
 }
 
 /* Adds one site's masked gradients, whose inputs begin at `first`, to the sum. */
-static enum gm_status numbers_add(struct sum_run *run, uint32_t first, uint32_t *one,
-                                  struct gm_error *err)
+static enum gm_status masked_gradients_accumulate(struct sum_run *run, uint32_t first,
+                                                  uint32_t *one, struct gm_error *err)
 {
     uint32_t *sums = run->numbers;
     for (uint32_t i = GM_OUTPUT_GRADIENTS; i < run->program->output_count; i++) {
@@ -129,7 +129,7 @@ static enum gm_status sum_read(struct sum_run *run, uint32_t *people, struct gm_
     for (uint32_t i = 0; i < sum->count && status == GM_OK; i++) {
         if (!gm_secagg_site_responded(sum, run->shares[i], i))
             continue;
-        status = numbers_add(run, i * each, one, err);
+        status = masked_gradients_accumulate(run, i * each, one, err);
         *people += run->task->iterations;
     }
     gm_mem_free(one);
@@ -138,7 +138,8 @@ static enum gm_status sum_read(struct sum_run *run, uint32_t *people, struct gm_
 
 /* Unmasks the sum and outputs it. If that fails, the output is zeros with a count of 0, and the job
    goes on as if no site had responded. */
-static enum gm_status sum_put(struct sum_run *run, struct gm_task_result *out, struct gm_error *err)
+static enum gm_status sum_unmask_and_output(struct sum_run *run, struct gm_task_result *out,
+                                            struct gm_error *err)
 {
     const struct gm_task_secagg *sum = &run->task->sum;
     const double unit = gm_secagg_fixed_point_unit(run->task);
@@ -159,18 +160,19 @@ static enum gm_status sum_put(struct sum_run *run, struct gm_task_result *out, s
         const float value = shown ? (float)((int32_t)run->numbers[i] * unit) : 0;
         memcpy(&run->numbers[i], &value, sizeof value);
     }
-    GM_TRY(output_put(run, &loss, out, err));
-    GM_TRY(output_put(run, &people, out, err));
+    GM_TRY(output_tensor_store(run, &loss, out, err));
+    GM_TRY(output_tensor_store(run, &people, out, err));
     uint32_t *at = run->numbers;
     for (uint32_t i = GM_OUTPUT_GRADIENTS; i < run->program->output_count; i++) {
-        GM_TRY(output_put(run, at, out, err));
+        GM_TRY(output_tensor_store(run, at, out, err));
         at += gm_tensor_count(&out->outputs[i].desc);
     }
     return GM_OK;
 }
 
-static enum gm_status sum_do(struct gm_site *site, const struct gm_site_dataset *set,
-                             struct sum_run *run, struct gm_task_result *out, struct gm_error *err)
+static enum gm_status secagg_task_execute(struct gm_site *site, const struct gm_site_dataset *set,
+                                          struct sum_run *run, struct gm_task_result *out,
+                                          struct gm_error *err)
 {
     GM_TRY(program_make(run, err));
     out->first_kernel_ns = gm_clock_monotonic_ns();
@@ -178,7 +180,7 @@ static enum gm_status sum_do(struct gm_site *site, const struct gm_site_dataset 
     if (out->outputs == NULL)
         return gm_error_no_memory_for(err, "the private data");
     GM_TRY(run->task->sum.part == GM_SECAGG_HELP ? revealed_shares_output(site, set, run, out, err)
-                                                 : sum_put(run, out, err));
+                                                 : sum_unmask_and_output(run, out, err));
     GM_TRY(gm_task_inputs_root(run->task, run->program, &out->inputs_root));
     out->flops = gm_program_flops(run->program);
     out->root_ns = gm_clock_monotonic_ns();
@@ -190,7 +192,7 @@ enum gm_status gm_site_secagg_run(struct gm_site *site, const struct gm_site_dat
                                   struct gm_task_result *out, struct gm_error *err)
 {
     struct sum_run run = {.place = place, .task = task};
-    const enum gm_status status = sum_do(site, set, &run, out, err);
+    const enum gm_status status = secagg_task_execute(site, set, &run, out, err);
     for (int i = 0; i < GM_SECAGG_SITES_MAX; i++) {
         gm_mem_free(run.shares[i]);
         gm_mem_free(run.help[i]);

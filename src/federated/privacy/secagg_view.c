@@ -12,14 +12,14 @@ enum { SECRET = GM_SECAGG_SECRET_BYTES };
 /* Returns the offset, in a site's help tensor, of the padded share of its key for site `to`. */
 static size_t key_share_at(const struct gm_task_secagg *sum, uint32_t to)
 {
-    return sum->count * gm_secagg_help_bytes(sum->count) + (size_t)to * SECRET;
+    return sum->count * gm_secagg_unmask_row_bytes(sum->count) + (size_t)to * SECRET;
 }
 
 /* Returns the offset, in a site's help tensor, of the pad for its share of the key of site
    `from`. */
-static size_t pad_at(const struct gm_task_secagg *sum, uint32_t from)
+static size_t key_share_pad_offset(const struct gm_task_secagg *sum, uint32_t from)
 {
-    return key_share_at(sum, from) + gm_secagg_help_bytes(sum->count);
+    return key_share_at(sum, from) + gm_secagg_unmask_row_bytes(sum->count);
 }
 
 static void bytes_xor(uint8_t *bytes, const uint8_t *with, size_t size_bytes)
@@ -54,16 +54,16 @@ bool gm_secagg_view_lock(const struct gm_task_secagg *sum, const struct gm_key *
     /* Its first coefficient is the encryption key. */
     uint8_t polynomial[GM_SECAGG_SITES_MAX * SECRET] = {0};
     struct gm_pair sent = {0}, received = {0};
-    bool valid = gm_secagg_view_seed(sum, key, &view, &sent);
+    bool valid = gm_secagg_view_seed_derive(sum, key, &view, &sent);
     stream_xor(sent.seed, polynomial, (size_t)least * SECRET);
     stream_xor(polynomial, help, key_share_at(sum, 0));
     for (uint32_t i = 0; i < sum->count && valid; i++) {
-        valid = gm_secagg_view_pad(sum, key, sum->own, i, &view, &sent) &&
-                gm_secagg_view_pad(sum, key, i, sum->own, &view, &received);
+        valid = gm_secagg_view_pad_derive(sum, key, sum->own, i, &view, &sent) &&
+                gm_secagg_view_pad_derive(sum, key, i, sum->own, &view, &received);
         uint8_t *share = help + key_share_at(sum, i);
         gm_shamir_split(polynomial, polynomial + SECRET, least, (uint8_t)(i + 1), share);
         bytes_xor(share, sent.seed, SECRET);
-        memcpy(help + pad_at(sum, i), received.seed, SECRET);
+        memcpy(help + key_share_pad_offset(sum, i), received.seed, SECRET);
     }
     gm_pair_wipe(&sent);
     gm_pair_wipe(&received);
@@ -73,7 +73,7 @@ bool gm_secagg_view_lock(const struct gm_task_secagg *sum, const struct gm_key *
 static bool has_revealed_shares(const struct gm_task_secagg *sum, const uint8_t *help)
 {
     static const uint8_t zeros[SECRET];
-    return memcmp(help + pad_at(sum, 0), zeros, SECRET) != 0;
+    return memcmp(help + key_share_pad_offset(sum, 0), zeros, SECRET) != 0;
 }
 
 bool gm_secagg_view_unlock(const struct gm_task_secagg *sum, uint8_t *const *help)
@@ -92,7 +92,8 @@ bool gm_secagg_view_unlock(const struct gm_task_secagg *sum, uint8_t *const *hel
         for (uint32_t j = 0; j < least; j++) {
             const uint32_t to = numbers[j] - 1U;
             memcpy(shares + (size_t)j * SECRET, help[from] + key_share_at(sum, to), SECRET);
-            bytes_xor(shares + (size_t)j * SECRET, help[to] + pad_at(sum, from), SECRET);
+            bytes_xor(shares + (size_t)j * SECRET, help[to] + key_share_pad_offset(sum, from),
+                      SECRET);
         }
         gm_shamir_combine(shares, numbers, least, key);
         stream_xor(key, help[from], key_share_at(sum, 0));

@@ -74,7 +74,7 @@ static int sleep_signal_handle(void *message, void *link, void *error)
 
 static int logind_restart_handle(void *message, void *link, void *error)
 {
-    const char *sender = gm_sdbus()->sd_bus_message_get_sender(message);
+    const char *sender = gm_sdbus_functions_get()->sd_bus_message_get_sender(message);
     (void)error;
     if (sender != NULL && strcmp(sender, "org.freedesktop.DBus") == 0)
         ((struct link *)link)->restarted = true;
@@ -96,7 +96,7 @@ static bool link_open(struct link *link)
         ".Manager',member='PrepareForSleep'";
     static const char owner_rule[] = "type='signal',sender='org.freedesktop.DBus',"
                                      "member='NameOwnerChanged',arg0='" GM_LOGIND_NAME "'";
-    const struct gm_sdbus *sd = gm_sdbus();
+    const struct gm_sdbus *sd = gm_sdbus_functions_get();
     void *bus = link->bus = gm_sdbus_system_open(), *reply = NULL;
     const char *can = "";
     if (bus == NULL || sd->sd_bus_add_match(bus, NULL, sleep_rule, sleep_signal_handle, link) < 0 ||
@@ -114,7 +114,7 @@ static bool link_open(struct link *link)
 /* Handles the D-Bus signals that have arrived. Returns false if the connection must be reopened. */
 static bool link_signals_process(struct link *link)
 {
-    const struct gm_sdbus *sd = gm_sdbus();
+    const struct gm_sdbus *sd = gm_sdbus_functions_get();
     for (;;) {
         int sleeps = 0;
         const int handled = sd->sd_bus_process(link->bus, NULL);
@@ -142,7 +142,7 @@ static int inhibitor_set(struct link *link, struct inhibitor *inhibitor, const c
         gm_sdbus_message_free(&inhibitor->reply);
     if (!wanted || inhibitor->reply != NULL || link->sleeps || now_ms() < inhibitor->retry.due_ms)
         return 0;
-    const int result = gm_sdbus()->sd_bus_call_method(
+    const int result = gm_sdbus_functions_get()->sd_bus_call_method(
         link->bus, GM_LOGIND, "Inhibit", NULL, &inhibitor->reply, "ssss", "sleep", GM_AWAKE_WHO,
         "A training task is running", mode);
     if (result < 0)
@@ -155,7 +155,7 @@ static int inhibitor_set(struct link *link, struct inhibitor *inhibitor, const c
 /* Until logind has granted a blocking inhibitor once, one is requested even if none is wanted, and
    is released at once. This way the owner is warned of a refusal before leaving the machine, and
    the warning clears once the permission is fixed. */
-static void link_inhibit(struct link *link, bool may_block, bool block, bool delay)
+static void sleep_inhibitors_update(struct link *link, bool may_block, bool block, bool delay)
 {
     (void)inhibitor_set(link, &link->delay, "delay", delay);
     const int result =
@@ -168,12 +168,12 @@ static void link_inhibit(struct link *link, bool may_block, bool block, bool del
         gm_sdbus_message_free(&link->block.reply);
 }
 
-static void link_step(struct link *link, bool may_block, bool block, bool delay)
+static void logind_link_update(struct link *link, bool may_block, bool block, bool delay)
 {
     if (link->bus == NULL && now_ms() < link->retry.due_ms)
         return;
     if ((link->bus != NULL || link_open(link)) && link_signals_process(link)) {
-        link_inhibit(link, may_block, block, delay);
+        sleep_inhibitors_update(link, may_block, block, delay);
         /* Signals that arrived during those calls are already off the socket and would not wake the
            thread, so handle them now. */
         if (link_signals_process(link))
@@ -203,7 +203,7 @@ static void *awake_main(void *arg)
         (void)pthread_mutex_unlock(&awake->lock);
         if (closed)
             break;
-        link_step(&link, awake->may_block, block, delay);
+        logind_link_update(&link, awake->may_block, block, delay);
         const bool gap = link.refused && link.can_sleep;
         (void)pthread_mutex_lock(&awake->lock);
         if (gap && !awake->gap && !awake->closed)
@@ -212,8 +212,8 @@ static void *awake_main(void *arg)
         awake->sleeps = link.sleeps;
         (void)pthread_mutex_unlock(&awake->lock);
         if (link.bus != NULL)
-            gm_socket_wait(awake->waiter, gm_sdbus()->sd_bus_get_fd(link.bus), GM_SOCKET_READABLE,
-                           RETRY_FIRST_MS);
+            gm_socket_wait(awake->waiter, gm_sdbus_functions_get()->sd_bus_get_fd(link.bus),
+                           GM_SOCKET_READABLE, RETRY_FIRST_MS);
         else
             gm_socket_wait(awake->waiter, GM_SOCKET_NONE, 0, RETRY_FIRST_MS);
     }

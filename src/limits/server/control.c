@@ -115,7 +115,7 @@ enum gm_status gm_control_ask(const char *folder, const char *ask, struct gm_buf
     struct gm_channel *channel;
     const enum gm_status status = gm_channel_connect(folder, CHANNEL, PATIENCE_S, &channel, err);
     if (status == GM_UNAVAILABLE)
-        return gm_whereabouts_explain(folder, err);
+        return gm_whereabouts_unreachable_error(folder, err);
     GM_TRY(status);
     const bool answered =
         line_write(channel, (struct gm_bytes){(const uint8_t *)ask, strlen(ask)}) &&

@@ -33,7 +33,7 @@ static bool idle_detect_read(const char *root, uint64_t unix_s, uint64_t *last_s
     struct gm_poster poster;
     int64_t times[2];
     (void)snprintf(path, sizeof path, "%s/dev/shm/idle_detect_shmem", root);
-    if (!gm_posted_read(path, times, sizeof times, &poster) ||
+    if (!gm_posted_file_read(path, times, sizeof times, &poster) ||
         !(poster.is_us || poster.is_system) || times[1] <= 0 ||
         !gm_idle_is_fresh((uint64_t)times[0], unix_s))
         return false;
@@ -44,8 +44,8 @@ static bool idle_detect_read(const char *root, uint64_t unix_s, uint64_t *last_s
 /* Returns whether a user's idle report counts, and marks that user's sessions in `reported`. It
    counts if one of them is in use. If the user has no session, it counts only for the worker's own
    user. */
-static bool report_counts(const struct gm_logind *logind, const struct gm_poster *poster,
-                          bool *reported)
+static bool idle_report_applies(const struct gm_logind *logind, const struct gm_poster *poster,
+                                bool *reported)
 {
     bool listed = false, in_use = false;
     for (uint32_t i = 0; i < logind->session_count; i++) {
@@ -72,9 +72,9 @@ static bool reports_read(const char *root, const struct gm_logind *logind, uint6
         if (strncmp(entries.names[i], GM_IDLE_REPORT_PREFIX, strlen(GM_IDLE_REPORT_PREFIX)) != 0)
             continue;
         (void)snprintf(path, sizeof path, "%s" GM_IDLE_REPORT_FOLDER "/%s", root, entries.names[i]);
-        if (!gm_posted_read(path, &report, sizeof report, &poster) || report.version == 0 ||
+        if (!gm_posted_file_read(path, &report, sizeof report, &poster) || report.version == 0 ||
             !gm_idle_is_fresh(report.written_unix_s, unix_s) ||
-            !report_counts(logind, &poster, reported))
+            !idle_report_applies(logind, &poster, reported))
             continue;
         whole = true;
         latest_time_update(last_s, unix_s > report.quiet_s ? unix_s - report.quiet_s : 0);
@@ -138,7 +138,7 @@ static bool has_desktop(const char *root)
 
 /* WSL's kernels have "Microsoft" in their release name. A custom kernel is recognized by /dev/dxg,
    the device through which WSL reaches the GPU. */
-bool gm_wsl_read(const char *root)
+bool gm_wsl_detect(const char *root)
 {
     char path[GM_READ_PATH_SIZE];
     struct gm_buf release;
@@ -182,7 +182,7 @@ enum gm_limits_answer gm_idle_read(const char *root, struct gm_logind *logind, u
     struct gm_logind none = {.bus = NULL};
     uint64_t last_s = 0;
     if (logind != NULL)
-        gm_logind_ask(logind, unix_s);
+        gm_logind_state_refresh(logind, unix_s);
     else
         logind = &none;
     const enum gm_limits_answer answer = last_input_find(root, logind, unix_s, &last_s);

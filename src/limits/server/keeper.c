@@ -124,7 +124,7 @@ static void readings_take(struct gm_keeper *keeper, const struct gm_limits_event
     const uint64_t now_ns = gm_clock_monotonic_ns(), unix_s = gm_clock_unix_s();
     const char *root = keeper->config.root;
     readings->now_ms = now_ns / 1000000;
-    readings->week_s = gm_week_local_s(unix_s);
+    readings->week_s = gm_week_local_offset_s(unix_s);
     if (limits->idle_ms != 0)
         gm_presence_input_read(keeper->presence, readings);
     keeper->config.look(keeper->config.ctx, readings);
@@ -142,8 +142,9 @@ static void readings_take(struct gm_keeper *keeper, const struct gm_limits_event
 /* ---- turning readings into orders ---- */
 
 /* Logs when work stops or resumes. `name` is the device's name, or NULL for the whole worker. */
-static void order_log(const struct gm_keeper *keeper, const char *name,
-                      const struct gm_limits_order *last, const struct gm_limits_order *order)
+static void stop_or_resume_log(const struct gm_keeper *keeper, const char *name,
+                               const struct gm_limits_order *last,
+                               const struct gm_limits_order *order)
 {
     const bool works = order->word == GM_LIMITS_WORK, worked = last->word == GM_LIMITS_WORK;
     const bool stops =
@@ -154,7 +155,7 @@ static void order_log(const struct gm_keeper *keeper, const char *name,
 }
 
 /* Returns whether order `a` lets its device work more than order `b` does. */
-static bool works_more(const struct gm_limits_order *a, const struct gm_limits_order *b)
+static bool order_allows_more_work(const struct gm_limits_order *a, const struct gm_limits_order *b)
 {
     if (a->failed != b->failed)
         return b->failed;
@@ -168,7 +169,7 @@ static struct gm_limits_order orders_join(const struct gm_limits_order *orders, 
     struct gm_limits_order whole = orders[0];
     bool still = whole.still, awake = whole.awake;
     for (uint32_t i = 1; i < count; i++) {
-        if (works_more(&orders[i], &whole))
+        if (order_allows_more_work(&orders[i], &whole))
             whole = orders[i];
         still = still && orders[i].still;
         awake = awake || orders[i].awake;
@@ -191,17 +192,18 @@ static void limits_evaluate(struct gm_keeper *keeper, uint32_t addressee,
     for (uint32_t i = 0; i < count; i++) {
         struct watched *device = &keeper->devices[i];
         const struct gm_limits_readings readings = readings_of(keeper, device);
-        gm_limits_step(&device->state, addressee == ALL_DEVICES || addressee == i ? &event : &look,
-                       &readings, &orders[i]);
+        gm_limits_evaluate(&device->state,
+                           addressee == ALL_DEVICES || addressee == i ? &event : &look, &readings,
+                           &orders[i]);
     }
     const struct gm_limits_order whole = orders_join(orders, count);
-    order_log(keeper, NULL, &keeper->order, &whole);
+    stop_or_resume_log(keeper, NULL, &keeper->order, &whole);
     keeper->config.order(keeper->config.ctx, &whole);
     for (uint32_t i = 0; i < keeper->device_count; i++) {
         struct watched *device = &keeper->devices[i];
         if (count > 1 && (strcmp(orders[i].why, whole.why) != 0 ||
                           strcmp(device->order.why, keeper->order.why) != 0))
-            order_log(keeper, device->name, &device->order, &orders[i]);
+            stop_or_resume_log(keeper, device->name, &device->order, &orders[i]);
         device->order = orders[i];
         if (keeper->config.device_order != NULL)
             keeper->config.device_order(keeper->config.ctx, i, &orders[i], &device->reading);
@@ -292,19 +294,21 @@ enum gm_status gm_keeper_watch(struct gm_keeper *keeper, const struct gm_device_
     return GM_OK;
 }
 
-void gm_keeper_tell_device(struct gm_keeper *keeper, uint32_t device, struct gm_limits_event event)
+void gm_keeper_device_event_apply(struct gm_keeper *keeper, uint32_t device,
+                                  struct gm_limits_event event)
 {
     (void)pthread_mutex_lock(&keeper->lock);
     limits_evaluate(keeper, device, event);
     (void)pthread_mutex_unlock(&keeper->lock);
 }
 
-void gm_keeper_tell(struct gm_keeper *keeper, struct gm_limits_event event)
+void gm_keeper_event_apply(struct gm_keeper *keeper, struct gm_limits_event event)
 {
-    gm_keeper_tell_device(keeper, ALL_DEVICES, event);
+    gm_keeper_device_event_apply(keeper, ALL_DEVICES, event);
 }
 
-void gm_keeper_device_order(struct gm_keeper *keeper, uint32_t device, struct gm_limits_order *out)
+void gm_keeper_device_order_get(struct gm_keeper *keeper, uint32_t device,
+                                struct gm_limits_order *out)
 {
     (void)pthread_mutex_lock(&keeper->lock);
     *out = keeper->devices[device].order;
@@ -320,7 +324,7 @@ struct gm_sensors_reading gm_keeper_device_read(struct gm_keeper *keeper, uint32
     return reading;
 }
 
-void gm_keeper_order(struct gm_keeper *keeper, struct gm_limits_order *out)
+void gm_keeper_order_get(struct gm_keeper *keeper, struct gm_limits_order *out)
 {
     (void)pthread_mutex_lock(&keeper->lock);
     *out = keeper->order;

@@ -53,14 +53,16 @@ enum gm_status gm_keeper_watch(struct gm_keeper *keeper, const struct gm_device_
                                const char *name, struct gm_error *err) GM_MUST_USE;
 /* These two functions apply an owner's command to all devices or to one, and deliver the resulting
    orders before returning. */
-void gm_keeper_tell(struct gm_keeper *keeper, struct gm_limits_event event);
-void gm_keeper_tell_device(struct gm_keeper *keeper, uint32_t device, struct gm_limits_event event);
+void gm_keeper_event_apply(struct gm_keeper *keeper, struct gm_limits_event event);
+void gm_keeper_device_event_apply(struct gm_keeper *keeper, uint32_t device,
+                                  struct gm_limits_event event);
 /* Copies the latest order for one device. */
-void gm_keeper_device_order(struct gm_keeper *keeper, uint32_t device, struct gm_limits_order *out);
+void gm_keeper_device_order_get(struct gm_keeper *keeper, uint32_t device,
+                                struct gm_limits_order *out);
 /* Returns what the sensors of a watched device say, as of the last second. */
 struct gm_sensors_reading gm_keeper_device_read(struct gm_keeper *keeper, uint32_t device);
 /* Copies the latest order for the whole worker. */
-void gm_keeper_order(struct gm_keeper *keeper, struct gm_limits_order *out);
+void gm_keeper_order_get(struct gm_keeper *keeper, struct gm_limits_order *out);
 /* Writes why the machine cannot be kept awake, or else an empty text. */
 void gm_keeper_awake_failure_text(struct gm_keeper *keeper, char out[static GM_AWAKE_GAP_SIZE]);
 void gm_keeper_stop(struct gm_keeper *keeper); /* `keeper` may be NULL. */

@@ -11,7 +11,7 @@ enum { RETRY_S = 10 };
 static bool session_property_matches(void *bus, const char *path, const char *property,
                                      const char *const *words, bool *failed)
 {
-    const struct gm_sdbus *sd = gm_sdbus();
+    const struct gm_sdbus *sd = gm_sdbus_functions_get();
     void *reply = NULL;
     const char *value = "";
     *failed = *failed ||
@@ -38,8 +38,8 @@ static bool session_add(struct gm_logind *logind, const char *path, uint32_t use
     const bool open = session_property_matches(logind->bus, path, "State", active, &failed) &&
                       !session_property_matches(logind->bus, path, "Class", screens, &failed);
     if (failed || logind->session_count == GM_LOGIND_SESSIONS_MAX ||
-        gm_sdbus()->sd_bus_get_property_trivial(logind->bus, GM_LOGIND_NAME, path, SESSION,
-                                                "LockedHint", NULL, 'b', &locked) < 0)
+        gm_sdbus_functions_get()->sd_bus_get_property_trivial(
+            logind->bus, GM_LOGIND_NAME, path, SESSION, "LockedHint", NULL, 'b', &locked) < 0)
         return false;
     logind->sessions[logind->session_count++] =
         (struct gm_logind_session){.user = user, .graphical = graphical, .in_use = open && !locked};
@@ -48,7 +48,7 @@ static bool session_add(struct gm_logind *logind, const char *path, uint32_t use
 
 static bool sessions_read(struct gm_logind *logind)
 {
-    const struct gm_sdbus *sd = gm_sdbus();
+    const struct gm_sdbus *sd = gm_sdbus_functions_get();
     void *reply = NULL;
     const char *id, *name, *seat, *path;
     uint32_t user;
@@ -61,9 +61,9 @@ static bool sessions_read(struct gm_logind *logind)
     return whole;
 }
 
-static bool hint_read(struct gm_logind *logind)
+static bool idle_hint_read(struct gm_logind *logind)
 {
-    const struct gm_sdbus *sd = gm_sdbus();
+    const struct gm_sdbus *sd = gm_sdbus_functions_get();
     void *bus = logind->bus;
     int idle = 0;
     uint64_t since_us = 0;
@@ -78,7 +78,7 @@ static bool hint_read(struct gm_logind *logind)
     return true;
 }
 
-void gm_logind_ask(struct gm_logind *logind, uint64_t unix_s)
+void gm_logind_state_refresh(struct gm_logind *logind, uint64_t unix_s)
 {
     /* After the clock was set back, the difference is huge, and logind is asked at once. */
     if (unix_s - logind->asked_unix_s < (logind->bus != NULL ? 1 : RETRY_S))
@@ -87,7 +87,7 @@ void gm_logind_ask(struct gm_logind *logind, uint64_t unix_s)
     if (logind->bus == NULL)
         logind->bus = gm_sdbus_system_open();
     /* A second try is needed if a session ends while the list is being read. */
-    for (int tries = 0; tries < 2 && logind->bus != NULL && hint_read(logind); tries++) {
+    for (int tries = 0; tries < 2 && logind->bus != NULL && idle_hint_read(logind); tries++) {
         logind->session_count = 0;
         if (sessions_read(logind))
             return;

@@ -48,7 +48,7 @@ static void month_totals_update(struct gm_meter *meter)
 }
 
 /* Updates the transfer rates from the latest samples. The caller holds the lock. */
-static void rates_note(struct gm_meter *meter)
+static void transfer_rates_update(struct gm_meter *meter)
 {
     const struct sample now = meter->counted, then = meter->looks[0];
     const uint64_t passed_ms = now.at_ms > then.at_ms ? now.at_ms - then.at_ms : 1;
@@ -58,8 +58,8 @@ static void rates_note(struct gm_meter *meter)
         meter->looks[i] = i + 1 < RATE_LOOKS ? meter->looks[i + 1] : now;
 }
 
-static enum gm_status save(struct gm_meter *meter, struct gm_traffic_month month,
-                           struct gm_error *err)
+static enum gm_status monthly_traffic_save(struct gm_meter *meter, struct gm_traffic_month month,
+                                           struct gm_error *err)
 {
     const uint64_t numbers[] = {month.counted_s, month.up_bytes, month.down_bytes};
     GM_TRY(gm_numbers_file_write(meter->path, numbers, 3, err));
@@ -76,7 +76,7 @@ static void save_if_due(struct gm_meter *meter, struct gm_traffic_month month, b
                      (meter->config.caps.month_bytes != 0 && new_bytes >= SAVE_BYTES);
     if (new_bytes == 0 || !due)
         return;
-    const bool failed = save(meter, month, &err) != GM_OK;
+    const bool failed = monthly_traffic_save(meter, month, &err) != GM_OK;
     if (failed && !meter->failing)
         gm_log(meter->config.log, GM_LOG_WARN, "this month's traffic cannot be saved: %s",
                err.text);
@@ -94,7 +94,7 @@ static void *meter_main(void *arg)
             (void)pthread_cond_timedwait(&meter->wake, &meter->lock, &until);
         closing = meter->closing;
         month_totals_update(meter);
-        rates_note(meter);
+        transfer_rates_update(meter);
         const struct gm_traffic_month month = meter->reading.month;
         (void)pthread_mutex_unlock(&meter->lock);
         save_if_due(meter, month, closing);
@@ -121,7 +121,7 @@ static enum gm_status month_load(struct gm_meter *meter, struct gm_error *err)
     if (lost)
         return gm_error_at(err, status,
                            "this month's traffic is unknown (to count from 0, delete the file)");
-    return save(meter, meter->reading.month, err);
+    return monthly_traffic_save(meter, meter->reading.month, err);
 }
 
 static void meter_free(struct gm_meter *meter)

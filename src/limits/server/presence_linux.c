@@ -37,5 +37,5 @@ enum gm_limits_answer gm_presence_battery_read(struct gm_presence *presence)
 
 bool gm_presence_is_in_wsl(const struct gm_presence *presence)
 {
-    return gm_wsl_read(presence->root);
+    return gm_wsl_detect(presence->root);
 }

@@ -16,7 +16,7 @@ enum { GM_READ_PATH_SIZE = 320 };
 enum gm_limits_answer gm_battery_read(const char *root);
 
 /* Whether the process runs under WSL, directly or in a container. */
-bool gm_wsl_read(const char *root);
+bool gm_wsl_detect(const char *root);
 
 /* Each user's desktop reports its idle time in a file with this folder and prefix. The file's owner
    identifies the user. */
@@ -57,7 +57,7 @@ struct gm_logind {
 
 /* Refreshes the sessions and their idle state from logind, at most once a second. Without logind,
    there are no sessions. */
-void gm_logind_ask(struct gm_logind *logind, uint64_t unix_s);
+void gm_logind_state_refresh(struct gm_logind *logind, uint64_t unix_s);
 void gm_logind_close(struct gm_logind *logind);
 
 /* Returns YES if the time since the last input is known, however short, and sets `quiet_ms` to it.

@@ -46,7 +46,7 @@ static bool names_match(const char *a, const char *b)
 
 /* Takes the next name from a list, without the blanks around it. A name that does not fit is
    returned empty. After the last name, `*rest` is NULL. */
-static void name_take(const char **rest, char out[static GM_LIMITS_NAME_SIZE])
+static void next_list_name_read(const char **rest, char out[static GM_LIMITS_NAME_SIZE])
 {
     const char *start = *rest + strspn(*rest, " ");
     size_t length = strcspn(start, ",");
@@ -63,7 +63,7 @@ static bool process_is_among(const struct gm_program_names *process, const char 
                              char name[static GM_LIMITS_NAME_SIZE])
 {
     while (names != NULL) {
-        name_take(&names, name);
+        next_list_name_read(&names, name);
         if (name[0] != '\0' &&
             (names_match(name, process->comm) || names_match(name, process->file) ||
              (process->cut && letters_match(name, process->comm, GM_PROGRAM_COMM_MAX))))
@@ -79,7 +79,7 @@ enum gm_status gm_rival_names_check(const char *names, struct gm_error *err)
 {
     char name[GM_LIMITS_NAME_SIZE];
     while (names != NULL) {
-        name_take(&names, name);
+        next_list_name_read(&names, name);
         if (name[0] == '\0' || gm_program_file_name(name) != name)
             return gm_error_set(err, GM_USAGE,
                                 "--yield-to takes names of programs, without folders and of at "
@@ -159,7 +159,7 @@ enum gm_limits_answer gm_rival_find_on_gpu(struct gm_rival_watch *watch,
                                     programs.unseen_percent, ""};
     for (uint32_t i = 0; i < programs.count; i++)
         look.count += use_describe(programs.proc, &programs.list[i], &uses[look.count]);
-    const enum gm_limits_answer answer = gm_yield_step(&watch->state, &look);
+    const enum gm_limits_answer answer = gm_yield_decision_update(&watch->state, &look);
     (void)snprintf(name, GM_LIMITS_NAME_SIZE, "%s",
                    answer == GM_LIMITS_YES ? watch->state.name : "");
     return answer;

@@ -23,7 +23,7 @@ static void library_load(void)
     loaded = gm_library_load(names, entries, sizeof entries / sizeof *entries);
 }
 
-const struct gm_sdbus *gm_sdbus(void)
+const struct gm_sdbus *gm_sdbus_functions_get(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, library_load);
@@ -52,13 +52,14 @@ static void *bus_open(int (*open_with)(void **))
 
 void *gm_sdbus_system_open(void)
 {
-    return gm_sdbus_system_exists() && gm_sdbus() != NULL ? bus_open(functions.sd_bus_open_system)
-                                                          : NULL;
+    return gm_sdbus_system_exists() && gm_sdbus_functions_get() != NULL
+               ? bus_open(functions.sd_bus_open_system)
+               : NULL;
 }
 
 void *gm_sdbus_session_open(void)
 {
-    return gm_sdbus() != NULL ? bus_open(functions.sd_bus_open_user) : NULL;
+    return gm_sdbus_functions_get() != NULL ? bus_open(functions.sd_bus_open_user) : NULL;
 }
 
 void gm_sdbus_close(void **bus)

@@ -18,7 +18,7 @@ struct gm_sdbus {
 };
 
 /* Returns the library's functions, or NULL. It is never NULL once a bus has been opened. */
-const struct gm_sdbus *gm_sdbus(void);
+const struct gm_sdbus *gm_sdbus_functions_get(void);
 
 /* Whether the machine may have a system bus. This costs one system call and loads no library. */
 bool gm_sdbus_system_exists(void);

@@ -60,7 +60,7 @@ static bool is_locked(const char *folder, char host[static GM_MACHINE_TEXT_SIZE]
     return locked;
 }
 
-enum gm_status gm_whereabouts_explain(const char *folder, struct gm_error *err)
+enum gm_status gm_whereabouts_unreachable_error(const char *folder, struct gm_error *err)
 {
     char host[GM_MACHINE_TEXT_SIZE] = "";
     struct gm_machine_names here;

@@ -23,6 +23,7 @@ void gm_whereabouts_withdraw(struct gm_whereabouts *whereabouts);
 bool gm_whereabouts_exist(const char *folder);
 /* Sets an error that explains why no worker listens on the folder's socket, and returns
    GM_NOT_FOUND. */
-enum gm_status gm_whereabouts_explain(const char *folder, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_whereabouts_unreachable_error(const char *folder,
+                                                struct gm_error *err) GM_MUST_USE;
 
 #endif

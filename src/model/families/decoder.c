@@ -24,7 +24,7 @@ struct heads {
     uint64_t count, kv_count, size;
 };
 
-static struct heads heads_of(const struct gm_decoder *c, unsigned layer)
+static struct heads layer_head_sizes(const struct gm_decoder *c, unsigned layer)
 {
     return c->types[layer] == GM_LAYER_FULL
                ? (struct heads){c->num_attention_heads, c->full_kv_heads, c->full_head_dim}
@@ -61,7 +61,7 @@ struct mlp {
     uint64_t inner; /* This hidden size is 0 if the layer has no such MLP. */
 };
 
-static struct mlp mlp_of(const struct gm_decoder *c, unsigned layer)
+static struct mlp layer_mlp_layout(const struct gm_decoder *c, unsigned layer)
 {
     if (has_experts(c, layer) && !c->experts->beside)
         return (struct mlp){"mlp.shared_expert.gate_proj", "mlp.shared_expert.up_proj",
@@ -93,7 +93,7 @@ enum gm_status gm_decoder_linear_add(struct gm_model *model, uint64_t in, uint64
                               name);
 }
 
-static struct gm_param_init norm_init(const struct gm_decoder *c)
+static struct gm_param_init norm_weight_initializer(const struct gm_decoder *c)
 {
     return (struct gm_param_init){.init = c->norms_plus_one ? GM_INIT_ZERO : GM_INIT_ONE};
 }
@@ -101,14 +101,14 @@ static struct gm_param_init norm_init(const struct gm_decoder *c)
 static enum gm_status norm_add(struct gm_model *model, uint64_t size, unsigned layer,
                                const char *name, struct gm_error *err)
 {
-    return gm_model_param_add(model, norm_init(model->config), size, 0, 0, 0, err,
+    return gm_model_param_add(model, norm_weight_initializer(model->config), size, 0, 0, 0, err,
                               "%slayers.%u.%s.weight", model->family->prefix, layer, name);
 }
 
 static enum gm_status attention_add(struct gm_model *model, unsigned layer, struct gm_error *err)
 {
     const struct gm_decoder *c = model->config;
-    const struct heads h = heads_of(c, layer);
+    const struct heads h = layer_head_sizes(c, layer);
     const uint64_t in = c->hidden_size, q = h.count * h.size, kv = h.kv_count * h.size;
     const uint64_t gates = c->attention_gate != 0 ? q : 0;
     const bool bias = c->qkv_bias, whole = c->qk_norm == GM_QK_NORM_WHOLE;
@@ -130,7 +130,7 @@ static enum gm_status attention_add(struct gm_model *model, unsigned layer, stru
 static enum gm_status mlp_add(struct gm_model *model, unsigned layer, struct gm_error *err)
 {
     const struct gm_decoder *c = model->config;
-    const struct mlp mlp = mlp_of(c, layer);
+    const struct mlp mlp = layer_mlp_layout(c, layer);
     const uint64_t in = c->hidden_size;
     const bool bias = c->mlp_bias;
     if (has_experts(c, layer)) {
@@ -185,11 +185,11 @@ static enum gm_status layer_inputs_add(struct gm_model *model, struct gm_error *
                               "%sembed_tokens_per_layer.weight", prefix));
     GM_TRY(gm_model_param_add(model, weight, all, c->hidden_size, 0, 0, err,
                               "%sper_layer_model_projection.weight", prefix));
-    return gm_model_param_add(model, norm_init(c), each, 0, 0, 0, err,
+    return gm_model_param_add(model, norm_weight_initializer(c), each, 0, 0, 0, err,
                               "%sper_layer_projection_norm.weight", prefix);
 }
 
-enum gm_status gm_decoder_describe(struct gm_model *model, struct gm_error *err)
+enum gm_status gm_decoder_params_declare(struct gm_model *model, struct gm_error *err)
 {
     const struct gm_decoder *c = model->config;
     const struct gm_param_init table = {GM_INIT_NORMAL, c->initializer_range, true};
@@ -207,8 +207,8 @@ enum gm_status gm_decoder_describe(struct gm_model *model, struct gm_error *err)
                               model->family->table));
     for (unsigned i = 0; i < c->num_hidden_layers; i++)
         GM_TRY(layer_add(model, i, err));
-    GM_TRY(gm_model_param_add(model, norm_init(c), c->hidden_size, 0, 0, 0, err, "%s%s.weight",
-                              model->family->prefix, c->names->final_norm));
+    GM_TRY(gm_model_param_add(model, norm_weight_initializer(c), c->hidden_size, 0, 0, 0, err,
+                              "%s%s.weight", model->family->prefix, c->names->final_norm));
     if (c->tie_word_embeddings)
         return GM_OK;
     return gm_model_param_add(model, table, c->vocab_size, c->hidden_size, 0, 0, err, "%s",
@@ -257,7 +257,7 @@ static gm_value norm_with_weight(const struct pass *p, gm_value x, gm_value w)
 }
 
 /* Applies the layer's RMS norm of this name, or nothing if `name` is NULL. */
-static gm_value norm(const struct pass *p, gm_value x, unsigned layer, const char *name)
+static gm_value rms_norm_apply(const struct pass *p, gm_value x, unsigned layer, const char *name)
 {
     return name == NULL ? x : norm_with_weight(p, x, layer_param(p->net, layer, name, "weight"));
 }
@@ -284,11 +284,11 @@ static gm_value qk_norm_and_rope(const struct pass *p, gm_value x, uint64_t head
                                  const char *norm_name, const struct gm_rotary_tables tables[2])
 {
     const struct gm_decoder *c = p->c;
-    const uint64_t size = heads_of(c, layer).size;
+    const uint64_t size = layer_head_sizes(c, layer).size;
     if (c->qk_norm == GM_QK_NORM_HEAD)
         x = heads_norm(p, x, heads, size, layer_param(p->net, layer, norm_name, "weight"));
     else if (c->qk_norm == GM_QK_NORM_WHOLE)
-        x = norm(p, x, layer, norm_name);
+        x = rms_norm_apply(p, x, layer, norm_name);
     if (c->no_rope[layer])
         return x;
     return gm_rotary_apply(p->net, &tables[c->types[layer]], x, size);
@@ -300,7 +300,7 @@ static struct gm_kept keys_and_values_make(const struct pass *p, gm_value x, gm_
 {
     const struct gm_net *net = p->net;
     const struct gm_decoder *c = p->c;
-    const struct heads h = heads_of(c, layer);
+    const struct heads h = layer_head_sizes(c, layer);
     const uint64_t q_cols = h.count * h.size, cols = h.kv_count * h.size;
     struct gm_kept out;
     out.v = c->fused ? gm_net_cols(net, fused, q_cols, cols)
@@ -315,11 +315,11 @@ static struct gm_kept keys_and_values_make(const struct pass *p, gm_value x, gm_
 }
 
 /* Applies attention to x (B, T, C), and returns (B, T, C) without the residual. */
-static gm_value attention(struct pass *p, gm_value x, unsigned layer)
+static gm_value attention_forward(struct pass *p, gm_value x, unsigned layer)
 {
     const struct gm_net *net = p->net;
     const struct gm_decoder *c = p->c;
-    const struct heads h = heads_of(c, layer);
+    const struct heads h = layer_head_sizes(c, layer);
     const uint64_t q_cols = h.count * h.size;
     const gm_value first = gm_decoder_linear(net, x, c->qkv_bias, layer,
                                              c->fused ? "self_attn.qkv_proj" : "self_attn.q_proj");
@@ -344,11 +344,11 @@ static gm_value attention(struct pass *p, gm_value x, unsigned layer)
 }
 
 /* down(act(gate(x)) * up(x)) */
-static gm_value mlp(const struct pass *p, gm_value x, unsigned layer)
+static gm_value mlp_forward(const struct pass *p, gm_value x, unsigned layer)
 {
     const struct gm_net *net = p->net;
     const struct gm_decoder *c = p->c;
-    const struct mlp names = mlp_of(c, layer);
+    const struct mlp names = layer_mlp_layout(c, layer);
     gm_value gate, up;
     if (c->names->gate_up_proj != NULL) {
         const gm_value both = gm_decoder_linear(net, x, c->mlp_bias, layer, c->names->gate_up_proj);
@@ -368,18 +368,19 @@ static gm_value feed_forward(const struct pass *p, gm_value x, gm_value normal, 
 {
     const struct gm_net *net = p->net;
     if (!has_experts(p->c, layer))
-        return mlp(p, normal, layer);
+        return mlp_forward(p, normal, layer);
     if (p->c->experts->beside) {
-        const gm_value dense = norm(p, mlp(p, normal, layer), layer, branch_norms[0]);
+        const gm_value dense =
+            rms_norm_apply(p, mlp_forward(p, normal, layer), layer, branch_norms[0]);
         const gm_value y =
-            gm_decoder_experts_forward(net, x, norm(p, x, layer, branch_norms[1]), layer);
-        return gm_net_add(net, dense, norm(p, y, layer, branch_norms[2]));
+            gm_decoder_experts_forward(net, x, rms_norm_apply(p, x, layer, branch_norms[1]), layer);
+        return gm_net_add(net, dense, rms_norm_apply(p, y, layer, branch_norms[2]));
     }
     const gm_value y = gm_decoder_experts_forward(net, normal, normal, layer);
     if (p->c->shared_expert_intermediate_size == 0)
         return y;
     gm_value shared[2];
-    shared[0] = mlp(p, normal, layer);
+    shared[0] = mlp_forward(p, normal, layer);
     shared[1] = gm_decoder_linear(net, normal, false, layer, "mlp.shared_expert_gate");
     shared[1] = gm_net_node(net, GM_OP_SIGMOID, 1, &shared[1], NULL);
     return gm_net_add(net, y, gm_net_node(net, GM_OP_WEIGHTED_SUM, 2, shared, NULL));
@@ -394,12 +395,12 @@ static gm_value layer_input_branch(const struct pass *p, gm_value x, unsigned la
     y = gm_net_activation(net, p->c->hidden_act, y);
     y = gm_net_mul(net, y, gm_net_cols(net, p->layer_inputs, layer * each, each));
     y = gm_decoder_linear(net, y, false, layer, "per_layer_projection");
-    return norm(p, y, layer, "post_per_layer_input_norm");
+    return rms_norm_apply(p, y, layer, "post_per_layer_input_norm");
 }
 
 /* Multiplies x by the layer's scalar. That is a buffer and must not be trained, so it goes through
    GM_OP_PADDING, which blocks its gradient. */
-static gm_value layer_scaled(const struct gm_net *net, gm_value x, unsigned layer)
+static gm_value layer_scalar_multiply(const struct gm_net *net, gm_value x, unsigned layer)
 {
     const uint64_t ones[2] = {1, 1};
     gm_value in[2];
@@ -417,17 +418,19 @@ static gm_value layer_forward(struct pass *p, gm_value x, unsigned layer)
 {
     const struct gm_decoder *c = p->c;
     const char *const *names = c->names->norms;
-    gm_value y = norm(p, x, layer, names[0]);
+    gm_value y = rms_norm_apply(p, x, layer, names[0]);
     y = c->types[layer] == GM_LAYER_MIXER ? c->mixer->forward(p->net, y, layer)
-                                          : attention(p, y, layer);
-    x = gm_net_add(p->net, x,
-                   scale_unless_default(p, norm(p, y, layer, names[1]), c->residual_multiplier));
-    y = feed_forward(p, x, norm(p, x, layer, names[2]), layer);
-    x = gm_net_add(p->net, x,
-                   scale_unless_default(p, norm(p, y, layer, names[3]), c->residual_multiplier));
+                                          : attention_forward(p, y, layer);
+    x = gm_net_add(
+        p->net, x,
+        scale_unless_default(p, rms_norm_apply(p, y, layer, names[1]), c->residual_multiplier));
+    y = feed_forward(p, x, rms_norm_apply(p, x, layer, names[2]), layer);
+    x = gm_net_add(
+        p->net, x,
+        scale_unless_default(p, rms_norm_apply(p, y, layer, names[3]), c->residual_multiplier));
     if (c->hidden_size_per_layer_input != 0)
         x = gm_net_add(p->net, x, layer_input_branch(p, x, layer));
-    return c->layer_scalar ? layer_scaled(p->net, x, layer) : x;
+    return c->layer_scalar ? layer_scalar_multiply(p->net, x, layer) : x;
 }
 
 /* Computes the per-layer embeddings, as an equal mix of the second embedding table and a projection
@@ -459,7 +462,7 @@ static bool has_layers(const struct gm_decoder *c, enum gm_layer_type type)
     return false;
 }
 
-static void pass_prepare(struct pass *p)
+static void rope_and_masks_prepare(struct pass *p)
 {
     const struct gm_decoder *c = p->c;
     const bool full = has_layers(c, GM_LAYER_FULL), sliding = has_layers(c, GM_LAYER_SLIDING);
@@ -487,7 +490,7 @@ gm_value gm_decoder_forward(const struct gm_net *net, gm_value ids)
     if (desc == NULL)
         return GM_VALUE_NONE;
     struct pass p = {.net = net, .c = c, .batch = desc->dims[0], .seq = desc->dims[1]};
-    pass_prepare(&p);
+    rope_and_masks_prepare(&p);
     gm_value x = gm_net_tokens(net, ids, c->has_padding ? &c->padding : NULL); /* (B, T, C) */
     x = scale_unless_default(&p, x, c->embedding_multiplier);
     if (c->hidden_size_per_layer_input != 0)

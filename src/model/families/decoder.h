@@ -187,7 +187,7 @@ struct gm_decoder_kind {
     GM_DECODER_MODEL(type, prefix_), .decoder = (kind), .parse = gm_decoder_parse
 /* Works like GM_DECODER_FAMILY, for a family that has its own `parse`. */
 #define GM_DECODER_MODEL(type, prefix_)                                                            \
-    .model_type = (type), .describe = gm_decoder_describe, .forward = gm_decoder_forward,          \
+    .model_type = (type), .describe = gm_decoder_params_declare, .forward = gm_decoder_forward,    \
     .prefix = (prefix_), .table = prefix_ "embed_tokens.weight",                                   \
     .buffer_suffixes = ".rotary_emb.inv_freq"
 #define GM_DECODER_LINEARS "q_proj|k_proj|v_proj|o_proj|gate_proj|up_proj|down_proj"
@@ -198,7 +198,7 @@ enum gm_status gm_decoder_parse(const struct gm_json *doc, bool dropout_off, voi
 enum gm_status gm_decoder_parse_as(const struct gm_decoder_kind *kind, const struct gm_json *doc,
                                    bool dropout_off, struct gm_decoder *c,
                                    struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_decoder_describe(struct gm_model *model, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_decoder_params_declare(struct gm_model *model, struct gm_error *err) GM_MUST_USE;
 gm_value gm_decoder_forward(const struct gm_net *net, gm_value ids);
 
 /* Returns the layer whose keys and values this layer uses, or GM_MODEL_LAYERS_MAX if there is

@@ -92,7 +92,8 @@ static enum gm_status ropes_read(struct source *s, struct gm_decoder *c, struct 
 
 /* Marks the layers without RoPE: those with 0 in "no_rope_layers", or else every
    no_rope_layer_interval-th. */
-static enum gm_status no_rope_read(struct source *s, struct gm_decoder *c, struct gm_error *err)
+static enum gm_status no_rope_layers_read(struct source *s, struct gm_decoder *c,
+                                          struct gm_error *err)
 {
     uint64_t has[GM_MODEL_LAYERS_MAX];
     const uint64_t interval = c->no_rope_layer_interval;
@@ -141,7 +142,8 @@ static enum gm_status types_read(struct source *s, struct gm_decoder *c, struct 
 
 /* Marks the layers without experts: those in "mlp_only_layers", and all but every
    decoder_sparse_step-th. */
-static enum gm_status mlp_only_read(struct source *s, struct gm_decoder *c, struct gm_error *err)
+static enum gm_status mlp_only_layers_read(struct source *s, struct gm_decoder *c,
+                                           struct gm_error *err)
 {
     uint64_t listed[GM_MODEL_LAYERS_MAX];
     size_t count = 0;
@@ -217,9 +219,9 @@ enum gm_status gm_decoder_parse_as(const struct gm_decoder_kind *kind, const str
     c->qkv_bias = c->qkv_bias || c->attention_bias;
     GM_TRY(sizes_check(&s, c, err));
     pad_token_read(&s, c);
-    GM_TRY(no_rope_read(&s, c, err));
+    GM_TRY(no_rope_layers_read(&s, c, err));
     GM_TRY(types_read(&s, c, err));
-    GM_TRY(mlp_only_read(&s, c, err));
+    GM_TRY(mlp_only_layers_read(&s, c, err));
     if (kind->layers != NULL)
         GM_TRY(kind->layers(doc, s.path, c, err));
     GM_TRY(ropes_read(&s, c, err));

@@ -154,8 +154,8 @@ static const struct gm_field ministral3_fields[] = {SHARED, WINDOW};
 
 /* Requires explicit RoPE settings. transformers would default to a whole set of YaRN's settings,
    but no published config relies on that. */
-static enum gm_status ministral3_layers(const struct gm_json *doc, const char *path,
-                                        struct gm_decoder *c, struct gm_error *err)
+static enum gm_status ministral3_rope_require(const struct gm_json *doc, const char *path,
+                                              struct gm_decoder *c, struct gm_error *err)
 {
     char at[GM_JSON_PATH_CHARS];
     if (c->rope_parameters != NULL || c->rope_scaling != NULL)
@@ -166,7 +166,7 @@ static enum gm_status ministral3_layers(const struct gm_json *doc, const char *p
 
 /* clang-format off */
 #define MINISTRAL3                                                                                 \
-    GM_DECODER_FIELDS(ministral3_fields), .layers = ministral3_layers,                             \
+    GM_DECODER_FIELDS(ministral3_fields), .layers = ministral3_rope_require,                       \
     .absent = {.rope = {.rope_theta = 1e4, .scales_queries = true}, .rms_norm_eps = 1e-5,          \
                .num_key_value_heads = 8, .head_dim = 128, .use_sliding_window = true,              \
                .has_padding = true, .padding = 11}
@@ -192,8 +192,8 @@ static const struct gm_field mistral3_fields[] = {
 /* The head counts as tied only if the text model's "tie_word_embeddings" says so too. The top-level
    one is true by default, and transformers saves it as true even if the checkpoint has a separate
    head. */
-static enum gm_status mistral3_finish(const struct gm_json *doc, const char *path,
-                                      struct gm_decoder *c, struct gm_error *err)
+static enum gm_status mistral3_head_tying_resolve(const struct gm_json *doc, const char *path,
+                                                  struct gm_decoder *c, struct gm_error *err)
 {
     const json_t *tied = json_object_get(json_object_get(doc->root, path), "tie_word_embeddings");
     (void)err;
@@ -201,7 +201,7 @@ static enum gm_status mistral3_finish(const struct gm_json *doc, const char *pat
     return GM_OK;
 }
 
-#define IN_MISTRAL3 GM_DECODER_OUTER_FIELDS(mistral3_fields), .finish = mistral3_finish
+#define IN_MISTRAL3 GM_DECODER_OUTER_FIELDS(mistral3_fields), .finish = mistral3_head_tying_resolve
 
 static enum gm_status mistral3_parse(const struct gm_json *doc, bool dropout_off, void *config,
                                      struct gm_error *err)
@@ -249,8 +249,8 @@ static const struct gm_field gemma3_text_fields[] = {
     GM_FIXED("use_bidirectional_attention", "false"),
 };
 
-static enum gm_status gemma3_finish(const struct gm_json *doc, const char *path,
-                                    struct gm_decoder *c, struct gm_error *err)
+static enum gm_status gemma3_multipliers_set(const struct gm_json *doc, const char *path,
+                                             struct gm_decoder *c, struct gm_error *err)
 {
     (void)doc, (void)path, (void)err;
     c->embedding_multiplier = sqrt((double)c->hidden_size);
@@ -260,7 +260,7 @@ static enum gm_status gemma3_finish(const struct gm_json *doc, const char *path,
 
 /* These defaults include the sizes, because published configs omit those that have these values. */
 #define GEMMA3                                                                                     \
-    GM_DECODER_FIELDS(gemma3_text_fields), .finish = gemma3_finish,                                \
+    GM_DECODER_FIELDS(gemma3_text_fields), .finish = gemma3_multipliers_set,                       \
                                            .absent = {.vocab_size = 262208,                        \
                                                       .hidden_size = 2304,                         \
                                                       .intermediate_size = 9216,                   \
@@ -373,8 +373,8 @@ static const struct gm_decoder_kind granite = {
 };
 FAMILY(granite, GM_DECODER_LINEARS);
 
-static enum gm_status granitemoe_layers(const struct gm_json *doc, const char *path,
-                                        struct gm_decoder *c, struct gm_error *err)
+static enum gm_status granitemoe_expert_size_set(const struct gm_json *doc, const char *path,
+                                                 struct gm_decoder *c, struct gm_error *err)
 {
     (void)doc, (void)path, (void)err;
     c->moe_intermediate_size = c->intermediate_size;
@@ -388,7 +388,7 @@ static const struct gm_field granitemoe_fields[] = {
     GRANITE, GM_DECODER_EXPERTS("num_local_experts", "num_experts_per_tok")};
 static const struct gm_decoder_kind granitemoe = {
     GM_DECODER_FIELDS(granitemoe_fields),
-    .layers = granitemoe_layers,
+    .layers = granitemoe_expert_size_set,
     .absent = {.rope.rope_theta = 1e4,
                .attention_multiplier = 1,
                .experts = &granite_experts,
@@ -406,7 +406,8 @@ static const struct gm_field granitemoehybrid_fields[] = {
     GM_DECODER_AS("shared_intermediate_size", GM_FIELD_U64, shared_expert_intermediate_size,
                   .min = 1, .max = 1 << 20),
     GM_DECODER_AS("num_local_experts", GM_FIELD_U64, num_experts, .max = GM_EXPERTS_MAX),
-    GM_IGNORED("position_embedding_type"), /* granitemoehybrid_layers() reads this field itself. */
+    GM_IGNORED(
+        "position_embedding_type"), /* granitemoehybrid_layers_read() reads this field itself. */
     GM_UNUSED("normalization_function", "\"rmsnorm\""),
     GM_IGNORED("init_method"),
     GM_IGNORED("num_experts_per_tok"),
@@ -426,8 +427,8 @@ static const struct gm_field granitemoehybrid_fields[] = {
 
 /* Refuses Mamba layers, which all layers are if "layer_types" is absent. Any
    "position_embedding_type" other than "rope" means no positional encoding. */
-static enum gm_status granitemoehybrid_layers(const struct gm_json *doc, const char *path,
-                                              struct gm_decoder *c, struct gm_error *err)
+static enum gm_status granitemoehybrid_layers_read(const struct gm_json *doc, const char *path,
+                                                   struct gm_decoder *c, struct gm_error *err)
 {
     static const char nearest[] =
         "the nearest model that works is Granite 4.0 without \"-h-\" in its name";
@@ -454,7 +455,7 @@ static const struct gm_decoder_names granitemoehybrid_names =
     FUSED_MLP("shared_mlp.input_linear", "shared_mlp.output_linear");
 static const struct gm_decoder_kind granitemoehybrid = {
     GM_DECODER_FIELDS(granitemoehybrid_fields),
-    .layers = granitemoehybrid_layers,
+    .layers = granitemoehybrid_layers_read,
     .absent = {.rope.rope_theta = 1e4,
                .attention_multiplier = 1,
                .intermediate_size = 11008,

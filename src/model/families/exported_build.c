@@ -66,7 +66,8 @@ struct gm_tensor_desc gm_exported_input_desc(const struct gm_exported *graph, ui
     return desc;
 }
 
-static gm_value fill_add(struct build *b, float value, uint32_t rank, const uint64_t *dims)
+static gm_value constant_tensor_add(struct build *b, float value, uint32_t rank,
+                                    const uint64_t *dims)
 {
     const uint64_t attr = gm_attr_from_f32(value);
     return gm_builder_node(b->builder, GM_OP_FILL, 0, NULL, &attr, rank, dims);
@@ -101,7 +102,7 @@ static gm_value field_slice_add(struct build *b, const struct gm_exported_field 
                            0, NULL);
 }
 
-static void fields_add(struct build *b, struct gm_exported_field *noted)
+static void data_inputs_add(struct build *b, struct gm_exported_field *noted)
 {
     static const char *const names[GM_EXPORTED_ARRAYS] = {"x", "y"};
     gm_value arrays[GM_EXPORTED_ARRAYS];
@@ -233,7 +234,7 @@ static enum gm_status dropout_add(struct build *b, const json_t *node, uint64_t 
     const uint64_t range[] = {stream, gm_attr_from_f32(-p), gm_attr_from_f32(1 - p)};
     const gm_value draws =
         gm_builder_node(b->builder, GM_OP_RANDOM_UNIFORM, 1, &b->seed, range, x->rank, x->dims);
-    const gm_value factor = fill_add(b, 1 / (1 - p), x->rank, x->dims);
+    const gm_value factor = constant_tensor_add(b, 1 / (1 - p), x->rank, x->dims);
     out->value =
         binary_op_add(b, GM_OP_MUL, out->value, binary_op_add(b, GM_OP_RELU_GRAD, draws, factor));
     return GM_OK;
@@ -298,7 +299,7 @@ static gm_value output_find(struct build *b, const char *name, uint64_t number, 
    element count of a dummy loss. */
 static gm_value samples_count(struct build *b)
 {
-    const gm_value zeros = fill_add(b, 0, 1, &b->batch);
+    const gm_value zeros = constant_tensor_add(b, 0, 1, &b->batch);
     return binary_op_add(b, GM_OP_MSE, zeros, zeros) + 1;
 }
 
@@ -336,7 +337,7 @@ static struct gm_exported_outputs graph_add(struct build *b, struct gm_exported_
                                             desc->rank, desc->dims);
     }
     b->slot_count = graph->tensor_count;
-    fields_add(b, noted);
+    data_inputs_add(b, noted);
     for (size_t i = 0; i < json_array_size(graph->nodes) && gm_builder_status(b->builder) == GM_OK;
          i++) {
         struct gm_error err;
@@ -387,7 +388,7 @@ struct gm_exported_outputs gm_exported_build(const struct gm_model *model,
 
 /* Builds the graph with its gradients, to validate it. `values` has room for the tensors followed
    by the gradients. */
-static void trial_build(struct build *b, struct gm_exported *graph, gm_value *values)
+static void graph_build_to_validate(struct build *b, struct gm_exported *graph, gm_value *values)
 {
     for (uint32_t i = 0; i < graph->tensor_count; i++)
         values[i] = b->slots[i].value = gm_builder_input(
@@ -406,7 +407,7 @@ enum gm_status gm_exported_validate(struct gm_exported *graph, struct gm_error *
     struct gm_program *program = NULL;
     enum gm_status status;
     if (b.builder != NULL && b.slots != NULL && values != NULL) {
-        trial_build(&b, graph, values);
+        graph_build_to_validate(&b, graph, values);
         status = gm_builder_finish(b.builder, &program, err);
     } else {
         gm_builder_free(b.builder);

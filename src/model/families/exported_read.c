@@ -233,7 +233,7 @@ static enum gm_status exported_parse(const struct gm_json *doc, bool dropout_off
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "%s", doc->name);
 }
 
-static enum gm_status exported_describe(struct gm_model *model, struct gm_error *err)
+static enum gm_status exported_params_declare(struct gm_model *model, struct gm_error *err)
 {
     const struct gm_exported *graph = model->config;
     (void)err;
@@ -262,7 +262,7 @@ const struct gm_model_family gm_family_exported = {
     .model_type = "gradmill-graph",
     .config_bytes = sizeof(struct gm_exported),
     .parse = exported_parse,
-    .describe = exported_describe,
+    .describe = exported_params_declare,
     .forward = exported_forward,
     .fini = exported_fini,
 };

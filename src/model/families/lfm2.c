@@ -30,7 +30,8 @@ static const struct gm_decoder_names names = {
 
 #define NAME "%slayers.%u.conv.conv.%s"
 
-static enum gm_status conv_describe(struct gm_model *model, unsigned layer, struct gm_error *err)
+static enum gm_status conv_params_declare(struct gm_model *model, unsigned layer,
+                                          struct gm_error *err)
 {
     const struct lfm2 *c = model->config;
     const char *prefix = model->family->prefix;
@@ -82,7 +83,7 @@ static gm_value conv_forward(const struct gm_net *net, gm_value x, unsigned laye
     return gm_decoder_linear(net, y, c->conv_bias, layer, "conv.out_proj");
 }
 
-static const struct gm_mixer conv_mixer = {"conv", conv_describe, conv_forward};
+static const struct gm_mixer conv_mixer = {"conv", conv_params_declare, conv_forward};
 
 /* ---- the config ---- */
 

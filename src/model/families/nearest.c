@@ -45,7 +45,7 @@ static bool is_text_generator(const json_t *root)
 
 /* Returns a supported model of the same family, or else one of similar architecture, or NULL if
    there is none. */
-static const char *nearest_find(const json_t *root, const char *type)
+static const char *similar_supported_model_find(const json_t *root, const char *type)
 {
     const json_t *text = json_object_get(root, "text_config");
     const bool experts = has_experts(text != NULL ? text : root);
@@ -69,7 +69,7 @@ enum gm_status gm_model_type_refuse(const struct gm_json *doc, const char *path,
     if (value == NULL)
         return gm_json_fail(doc, at, GM_INVALID, err, "is missing (expected %s)", expected);
     const char *type = json_is_string(value) ? json_string_value(value) : "?";
-    const char *nearest = nearest_find(doc->root, type);
+    const char *nearest = similar_supported_model_find(doc->root, type);
     if (nearest == NULL)
         return gm_json_fail(doc, at, GM_UNSUPPORTED, err,
                             "\"%.40s\" is not supported (expected %s)", type, expected);

@@ -25,7 +25,8 @@ static uint64_t value_cols(const struct qwen35 *c)
 
 #define NAME "%slayers.%u.linear_attn.%s"
 
-static enum gm_status delta_describe(struct gm_model *model, unsigned layer, struct gm_error *err)
+static enum gm_status delta_params_declare(struct gm_model *model, unsigned layer,
+                                           struct gm_error *err)
 {
     const struct qwen35 *c = model->config;
     const char *prefix = model->family->prefix;
@@ -63,17 +64,17 @@ struct delta {
     uint64_t batch, seq;
 };
 
-static gm_value param(const struct delta *d, const char *name)
+static gm_value layer_param_get(const struct delta *d, const char *name)
 {
     return gm_net_param(d->net, NAME, d->net->model->family->prefix, d->layer, name);
 }
 
-static gm_value linear(const struct delta *d, gm_value x, const char *name)
+static gm_value linear_apply(const struct delta *d, gm_value x, const char *name)
 {
     return gm_decoder_linear(d->net, x, false, d->layer, name);
 }
 
-static gm_value unary(const struct delta *d, enum gm_op op, gm_value x)
+static gm_value unary_op_apply(const struct delta *d, enum gm_op op, gm_value x)
 {
     return gm_net_node(d->net, op, 1, &x, NULL);
 }
@@ -101,20 +102,21 @@ static gm_value heads_l2_normalize(const struct delta *d, gm_value qkv, uint64_t
 /* Computes the delta rule's gates as logarithms. The first columns hold each head's decay,
    -exp(A_log) softplus(a + dt_bias). The rest hold each head's write strength, log sigmoid(b) =
    -softplus(-b). */
-static gm_value gates_of(const struct delta *d, gm_value x)
+static gm_value delta_log_gates_build(const struct delta *d, gm_value x)
 {
     const struct gm_net *net = d->net;
-    const gm_value a = linear(d, x, "linear_attn.in_proj_a");
+    const gm_value a = linear_apply(d, x, "linear_attn.in_proj_a");
     const gm_value biased =
-        gm_net_node(net, GM_OP_ADD_ROW, 2, (gm_value[]){a, param(d, "dt_bias")}, NULL);
-    const gm_value steps = unary(d, GM_OP_SOFTPLUS, biased);
-    const gm_value rate = gm_net_scale(net, unary(d, GM_OP_EXP, param(d, "A_log")), -1);
+        gm_net_node(net, GM_OP_ADD_ROW, 2, (gm_value[]){a, layer_param_get(d, "dt_bias")}, NULL);
+    const gm_value steps = unary_op_apply(d, GM_OP_SOFTPLUS, biased);
+    const gm_value rate =
+        gm_net_scale(net, unary_op_apply(d, GM_OP_EXP, layer_param_get(d, "A_log")), -1);
     const gm_value zeros =
         gm_net_fill(d->net, 0, 3, (uint64_t[]){d->batch, d->seq, d->c->linear_num_value_heads});
     const gm_value rates = gm_net_node(net, GM_OP_ADD_ROW, 2, (gm_value[]){zeros, rate}, NULL);
     const gm_value decay = gm_net_mul(net, steps, rates);
-    const gm_value b = gm_net_scale(net, linear(d, x, "linear_attn.in_proj_b"), -1);
-    const gm_value beta = gm_net_scale(net, unary(d, GM_OP_SOFTPLUS, b), -1);
+    const gm_value b = gm_net_scale(net, linear_apply(d, x, "linear_attn.in_proj_b"), -1);
+    const gm_value beta = gm_net_scale(net, unary_op_apply(d, GM_OP_SOFTPLUS, b), -1);
     return gm_net_node(net, GM_OP_CONCAT_COLS, 2, (gm_value[]){decay, beta}, NULL);
 }
 
@@ -131,27 +133,29 @@ static gm_value delta_forward(const struct gm_net *net, gm_value x, unsigned lay
     const bool goes_on = net->past != NULL;
     const struct gm_kept past = goes_on ? net->past[layer] : (struct gm_kept){0};
     const gm_value offsets = gm_net_offsets(net, d.batch, d.seq);
-    const gm_value mixed = linear(&d, x, "linear_attn.in_proj_qkv");
-    const gm_value conv =
-        gm_net_mix(net, GM_OP_CAUSAL_CONV, 1, 3 + goes_on,
-                   (gm_value[]){mixed, param(&d, "conv1d.weight"), offsets, past.k}, NULL);
+    const gm_value mixed = linear_apply(&d, x, "linear_attn.in_proj_qkv");
+    const gm_value conv = gm_net_mix(
+        net, GM_OP_CAUSAL_CONV, 1, 3 + goes_on,
+        (gm_value[]){mixed, layer_param_get(&d, "conv1d.weight"), offsets, past.k}, NULL);
     const gm_value qkv = gm_net_activation(net, c->decoder.hidden_act, conv);
     const gm_value q = heads_l2_normalize(&d, qkv, 0, 1 / sqrt((double)c->linear_key_head_dim));
     const gm_value k = heads_l2_normalize(&d, qkv, key_cols(c), 1);
     const gm_value v = gm_net_cols(net, qkv, 2 * key_cols(c), value_cols(c));
-    const gm_value gates = gates_of(&d, x);
+    const gm_value gates = delta_log_gates_build(&d, x);
     const gm_value o = gm_net_mix(net, GM_OP_DELTA_RULE, 4, 5 + goes_on,
                                   (gm_value[]){q, k, v, gates, offsets, past.v}, heads);
     if (net->now != NULL && o != GM_VALUE_NONE)
         /* The second outputs of both nodes are the new state for decoding. */
         net->now[layer] = (struct gm_kept){conv + 1, o + 1};
     const gm_value normal = heads_norm(&d, o, heads[0], c->linear_value_head_dim,
-                                       param(&d, "norm.weight"), c->decoder.rms_norm_eps);
-    const gm_value gate = unary(&d, GM_OP_SILU, linear(&d, x, "linear_attn.in_proj_z"));
-    return linear(&d, gm_net_mul(net, normal, gate), "linear_attn.out_proj");
+                                       layer_param_get(&d, "norm.weight"), c->decoder.rms_norm_eps);
+    const gm_value gate =
+        unary_op_apply(&d, GM_OP_SILU, linear_apply(&d, x, "linear_attn.in_proj_z"));
+    return linear_apply(&d, gm_net_mul(net, normal, gate), "linear_attn.out_proj");
 }
 
-static const struct gm_mixer delta_mixer = {"linear_attention", delta_describe, delta_forward};
+static const struct gm_mixer delta_mixer = {"linear_attention", delta_params_declare,
+                                            delta_forward};
 
 /* ---- the config ---- */
 

@@ -20,8 +20,8 @@ static gm_value positions_of(const struct gm_net *net, uint64_t batch, uint64_t 
 
 /* Builds the cos and sin tables with every frequency divided by `factor`. It uses Llama 3's scaling
    with an original length of one position, so that every wavelength counts as long. */
-static gm_value angles_divided(const struct gm_net *net, gm_value positions, uint64_t dim,
-                               double theta, double factor)
+static gm_value scaled_rope_angles_build(const struct gm_net *net, gm_value positions, uint64_t dim,
+                                         double theta, double factor)
 {
     const uint64_t attrs[6] = {dim,
                                gm_attr_from_f32((float)theta),
@@ -44,7 +44,7 @@ static gm_value angles_llama3(const struct gm_net *net, gm_value positions,
     return gm_net_node(net, GM_OP_ROPE_ANGLES, 1, &positions, attrs);
 }
 
-static struct gm_rotary_tables tables_of(gm_value cos, uint64_t dim)
+static struct gm_rotary_tables tables_from_cos_node(gm_value cos, uint64_t dim)
 {
     return (struct gm_rotary_tables){cos, cos == GM_VALUE_NONE ? cos : cos + 1, dim};
 }
@@ -73,8 +73,8 @@ static struct gm_rotary_tables tables_by_pair(const struct gm_net *net, gm_value
     gm_value cos[GM_ROTARY_PAIRS_MAX] = {0}, sin[GM_ROTARY_PAIRS_MAX] = {0};
     const uint32_t pairs = (uint32_t)(r->dim / 2);
     for (uint32_t i = 0; i < pairs; i++) {
-        const struct gm_rotary_tables pair =
-            tables_of(angles_divided(net, positions, 2, 1, (double)divisors[i]), 2);
+        const struct gm_rotary_tables pair = tables_from_cos_node(
+            scaled_rope_angles_build(net, positions, 2, 1, (double)divisors[i]), 2);
         cos[i] = pair.cos;
         sin[i] = pair.sin;
     }
@@ -103,8 +103,8 @@ static struct gm_rotary_tables tables_proportional(const struct gm_net *net, gm_
 {
     const uint64_t turned = (uint64_t)(r->partial_rotary_factor * (double)r->dim) / 2;
     const double factor = r->factor != 0 ? r->factor : 1;
-    struct gm_rotary_tables tables =
-        tables_of(angles_divided(net, positions, r->dim, r->rope_theta, factor), r->dim);
+    struct gm_rotary_tables tables = tables_from_cos_node(
+        scaled_rope_angles_build(net, positions, r->dim, r->rope_theta, factor), r->dim);
     tables.cos = trailing_columns_fill(net, tables.cos, turned, 1);
     tables.sin = trailing_columns_fill(net, tables.sin, turned, 0);
     return tables;
@@ -117,16 +117,17 @@ struct gm_rotary_tables gm_rotary_tables(const struct gm_net *net, const struct 
     if (r->type == GM_ROTARY_DEFAULT && net->positions == GM_VALUE_NONE &&
         net->offsets == GM_VALUE_NONE) {
         const uint64_t attrs[3] = {seq, r->dim, gm_attr_from_f32((float)r->rope_theta)};
-        return tables_of(gm_net_node(net, GM_OP_ROPE_TABLE, 0, NULL, attrs), r->dim);
+        return tables_from_cos_node(gm_net_node(net, GM_OP_ROPE_TABLE, 0, NULL, attrs), r->dim);
     }
     const gm_value positions = positions_of(net, batch, seq);
     if (r->type == GM_ROTARY_PROPORTIONAL)
         return tables_proportional(net, positions, r);
     if (r->type == GM_ROTARY_LLAMA3)
-        return tables_of(angles_llama3(net, positions, r), r->dim);
+        return tables_from_cos_node(angles_llama3(net, positions, r), r->dim);
     if (r->type == GM_ROTARY_DEFAULT || r->type == GM_ROTARY_LINEAR) {
         const double factor = r->type == GM_ROTARY_LINEAR ? r->factor : 1;
-        return tables_of(angles_divided(net, positions, r->dim, r->rope_theta, factor), r->dim);
+        return tables_from_cos_node(
+            scaled_rope_angles_build(net, positions, r->dim, r->rope_theta, factor), r->dim);
     }
     const uint64_t longest = net->longest != 0 ? net->longest : seq;
     /* Generation never uses LongRoPE's long factors, since it stays within the model's
@@ -136,7 +137,8 @@ struct gm_rotary_tables gm_rotary_tables(const struct gm_net *net, const struct 
 }
 
 /* Returns a column with the queries' scale at each position, for at least `count` positions. */
-static gm_value query_factors(const struct gm_net *net, const struct gm_rotary *r, uint64_t count)
+static gm_value query_scale_column_build(const struct gm_net *net, const struct gm_rotary *r,
+                                         uint64_t count)
 {
     gm_value runs[QUERY_LENGTHS_MAX] = {0};
     const uint64_t original = r->original_max_position_embeddings;
@@ -166,7 +168,7 @@ struct gm_rotary_tables gm_rotary_query_tables(const struct gm_net *net,
     const uint64_t count = gm_net_length(net, seq);
     if (rotary->llama_4_scaling_beta == 0 || count <= rotary->original_max_position_embeddings)
         return tables;
-    const gm_value column = query_factors(net, rotary, count);
+    const gm_value column = query_scale_column_build(net, rotary, count);
     const gm_value factors = gm_net_embedding(net, column, positions_of(net, batch, seq));
     tables.cos = gm_net_node(net, GM_OP_WEIGHTED_SUM, 2, (gm_value[]){keys->cos, factors}, NULL);
     tables.sin = gm_net_node(net, GM_OP_WEIGHTED_SUM, 2, (gm_value[]){keys->sin, factors}, NULL);

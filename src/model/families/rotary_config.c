@@ -79,7 +79,7 @@ static float inverse_frequency(const struct gm_rotary *r, uint64_t pair)
 
 /* Returns the fractional index of the pair that makes `turns` full rotations within the original
    context length. */
-static double yarn_pair(const struct gm_rotary *r, double turns)
+static double yarn_pair_index_for_turns(const struct gm_rotary *r, double turns)
 {
     const double original = (double)r->original_max_position_embeddings;
     return (double)r->dim * ln(original / (turns * 2 * M_PI)) / (2 * ln(r->rope_theta));
@@ -89,8 +89,8 @@ static double yarn_pair(const struct gm_rotary *r, double turns)
    linear ramp joins the two. */
 static void yarn_fill(struct gm_rotary *r, bool truncate)
 {
-    double low = yarn_pair(r, r->beta_fast != 0 ? r->beta_fast : 32);
-    double high = yarn_pair(r, r->beta_slow != 0 ? r->beta_slow : 1);
+    double low = yarn_pair_index_for_turns(r, r->beta_fast != 0 ? r->beta_fast : 32);
+    double high = yarn_pair_index_for_turns(r, r->beta_slow != 0 ? r->beta_slow : 1);
     low = fmax(truncate ? floor(low) : low, 0);
     high = fmin(truncate ? ceil(high) : high, (double)r->dim - 1);
     high += low == high ? 0.001 : 0;

@@ -237,7 +237,7 @@ static enum gm_status modules_to_save_select(const struct gm_job *job, const str
     if (names != NULL && !json_is_null(names))
         GM_TRY(named_layers_select(job, base, names, false, adapter->saved, err));
     if (json_is_true(tying))
-        gm_adapter_tie(adapter, base);
+        gm_adapter_head_tie_to_embeddings(adapter, base);
     bool any = false;
     for (uint32_t i = 0; gm_adapter_target(base, i) != NULL; i++) {
         adapter->beside[i] = adapter->beside[i] && !adapter->saved[i];

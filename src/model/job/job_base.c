@@ -150,7 +150,7 @@ uint64_t gm_job_batched_seq(const struct gm_model *model, uint64_t needed)
     return gm_u64_min(gm_u64_max(needed, SEQ_TRL), whole->kept_positions);
 }
 
-uint64_t gm_job_batched_steps(const struct gm_job *job, uint64_t epoch_steps)
+uint64_t gm_job_total_step_count(const struct gm_job *job, uint64_t epoch_steps)
 {
     const double epochs = job->train.epochs > 0 ? job->train.epochs : EPOCHS;
     return job->train.steps > 0 ? job->train.steps : (uint64_t)ceil(epochs * (double)epoch_steps);

@@ -20,6 +20,6 @@ uint64_t gm_job_base_seq(const struct gm_job *job, const struct gm_model *model)
    positions. */
 uint64_t gm_job_batched_seq(const struct gm_model *model, uint64_t needed);
 /* Returns the number of steps of a version 2 job with `epoch_steps` steps in each epoch. */
-uint64_t gm_job_batched_steps(const struct gm_job *job, uint64_t epoch_steps);
+uint64_t gm_job_total_step_count(const struct gm_job *job, uint64_t epoch_steps);
 
 #endif

@@ -7,7 +7,8 @@ enum { PRIVATE_SETS_MAX = 4096, COLUMNS_MAX = 64 };
 
 /* Parses the settings of private data, which stays at its sites, and refuses those that would need
    the data here. */
-static enum gm_status private_parse(struct gm_job *job, const json_t *object, struct gm_error *err)
+static enum gm_status private_data_settings_parse(struct gm_job *job, const json_t *object,
+                                                  struct gm_error *err)
 {
     static const char *const useless[] = {"validation", "join"};
     struct gm_job_data *data = &job->data;
@@ -277,7 +278,7 @@ enum gm_status gm_job_data_parse(struct gm_job *job, const json_t *object, struc
     struct gm_job_data *data = &job->data;
     GM_TRY(fields_read(job, object, err));
     if (data->kind == GM_DATA_PRIVATE)
-        return private_parse(job, object, err);
+        return private_data_settings_parse(job, object, err);
     if (data->sets != NULL)
         return gm_json_fail(job->doc, "data.sets", GM_INVALID, err, "is for \"private\" alone");
     const bool arrays = data->kind == GM_DATA_ARRAYS;

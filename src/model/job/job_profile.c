@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-static struct gm_field share_field(enum gm_profile profile, size_t offset)
+static struct gm_field profile_share_field_spec(enum gm_profile profile, size_t offset)
 {
     return (struct gm_field){.name = gm_profile_name(profile),
                              .kind = GM_FIELD_U64,
@@ -24,8 +24,9 @@ static enum gm_status profile_shares_parse(struct gm_job *job, const json_t *sha
     const bool old = json_object_get(shares, gm_profile_name(GM_PROFILE_TENSOR25_1)) != NULL;
     job->profile = old ? GM_PROFILE_TENSOR25_1 : GM_PROFILE_TENSOR25;
     job->second_profile = old ? GM_PROFILE_TENSOR24_1 : GM_PROFILE_TENSOR24;
-    const struct gm_field fields[] = {share_field(job->profile, 0),
-                                      share_field(job->second_profile, sizeof count.first)};
+    const struct gm_field fields[] = {
+        profile_share_field_spec(job->profile, 0),
+        profile_share_field_spec(job->second_profile, sizeof count.first)};
     if (json_object_size(shares) != 2 || json_object_get(shares, fields[0].name) == NULL ||
         json_object_get(shares, fields[1].name) == NULL)
         return gm_json_fail(job->doc, "profile", GM_INVALID, err,

@@ -9,7 +9,7 @@ static bool is_key(const char *setting, const char *key)
     return strncmp(setting, key, strlen(key)) == 0 && setting[strlen(key)] == '=';
 }
 
-static json_t *value_of(const char *setting, const char *text)
+static json_t *setting_value_parse(const char *setting, const char *text)
 {
     /* A job's name stays a string even if it looks like a number. */
     json_t *value = is_key(setting, "name")
@@ -20,7 +20,7 @@ static json_t *value_of(const char *setting, const char *text)
 
 /* Returns the object that holds a dotted setting's last field, creating objects as needed, and
    advances `*name` to that field. Returns NULL if the path runs into another kind of value. */
-static json_t *parent_of(json_t *object, const char **name)
+static json_t *setting_parent_find_or_add(json_t *object, const char **name)
 {
     for (size_t size; (*name)[size = strcspn(*name, ".=")] == '.'; *name += size + 1) {
         json_t *child = json_object_getn(object, *name, size);
@@ -42,10 +42,10 @@ static enum gm_status setting_apply(struct gm_json *doc, const char *setting, st
     if (equals == NULL || equals == setting)
         return gm_error_set(err, GM_USAGE,
                             "--set %.200s: expected FIELD=VALUE, such as train.epochs=2", setting);
-    json_t *parent = parent_of(doc->root, &name);
+    json_t *parent = setting_parent_find_or_add(doc->root, &name);
     if (parent == NULL)
         return gm_error_set(err, GM_USAGE, "--set %.200s: the job has no such object", setting);
-    json_t *value = value_of(setting, equals + 1);
+    json_t *value = setting_value_parse(setting, equals + 1);
     const size_t size = (size_t)(equals - name);
     /* Under "model.config", null is stored instead, since it removes the field from the base
        model's config. */

@@ -38,12 +38,12 @@ static enum gm_status draft_finish(struct draft *draft, struct gm_program **out,
     return gm_builder_finish(draft->builder, out, err);
 }
 
-static gm_value node1(struct draft *draft, enum gm_op op, gm_value x, uint64_t attr)
+static gm_value unary_node_add(struct draft *draft, enum gm_op op, gm_value x, uint64_t attr)
 {
     return gm_builder_node(draft->builder, op, 1, &x, &attr, 0, NULL);
 }
 
-static gm_value node2(struct draft *draft, enum gm_op op, gm_value a, gm_value b)
+static gm_value binary_node_add(struct draft *draft, enum gm_op op, gm_value a, gm_value b)
 {
     return gm_builder_node(draft->builder, op, 2, (gm_value[]){a, b}, NULL, 0, NULL);
 }
@@ -54,21 +54,21 @@ static gm_value constant_vector(struct draft *draft, float value, uint64_t count
     return gm_builder_node(draft->builder, GM_OP_FILL, 0, NULL, &attr, 1, &count);
 }
 
-static gm_value zero_words(struct draft *draft, uint64_t count)
+static gm_value zero_u32_vector_add(struct draft *draft, uint64_t count)
 {
     const uint64_t modulus = 1;
     return gm_builder_node(draft->builder, GM_OP_IOTA, 0, NULL, &modulus, 1, &count);
 }
 
-static gm_value vector_input(struct draft *draft, const char *name, enum gm_dtype dtype,
-                             uint64_t count)
+static gm_value vector_input_add(struct draft *draft, const char *name, enum gm_dtype dtype,
+                                 uint64_t count)
 {
     return gm_builder_input(draft->builder, GM_SOURCE_TENSOR, name,
                             gm_tensor_desc_make(dtype, 1, &count));
 }
 
 /* Adds an input for each parameter, and returns the first. The others are the following values. */
-static gm_value params_input(struct draft *draft, const char *prefix)
+static gm_value param_inputs_add(struct draft *draft, const char *prefix)
 {
     gm_value first = GM_VALUE_NONE;
     for (uint32_t i = 0; i < draft->model->param_count; i++) {
@@ -96,13 +96,13 @@ static uint64_t packed_word_count(const struct gm_model *model, uint32_t first, 
     return words;
 }
 
-static uint64_t update_words(const struct gm_model *model)
+static uint64_t packed_update_word_count(const struct gm_model *model)
 {
     return packed_word_count(model, 0, model->param_count);
 }
 
 /* Returns how many int4 elements these packed words hold, including padding. */
-static uint64_t elements_in(uint64_t words)
+static uint64_t int4_element_count(uint64_t words)
 {
     return words / GM_INT4_GROUP_WORDS * GM_INT4_GROUP;
 }
@@ -113,9 +113,9 @@ static gm_value weight_update_apply(struct draft *draft, uint32_t i, gm_value we
                                     gm_value packed, uint64_t start)
 {
     const struct gm_tensor_desc *desc = &draft->model->params[i].desc;
-    return node2(draft, GM_OP_ADD, weight,
-                 gm_builder_node(draft->builder, GM_OP_UNPACK_INT4, 1, &packed, &start, desc->rank,
-                                 desc->dims));
+    return binary_node_add(draft, GM_OP_ADD, weight,
+                           gm_builder_node(draft->builder, GM_OP_UNPACK_INT4, 1, &packed, &start,
+                                           desc->rank, desc->dims));
 }
 
 static gm_value parts_join(struct draft *draft, uint32_t count)
@@ -135,7 +135,8 @@ enum gm_status gm_diloco_outer_init_program(const struct gm_model *model, bool p
     for (uint32_t age = 0; age < GM_OUTER_UPDATES_KEPT; age++) {
         char name[16];
         past_update_name(name, age);
-        gm_builder_output(draft.builder, name, zero_words(&draft, update_words(model)));
+        gm_builder_output(draft.builder, name,
+                          zero_u32_vector_add(&draft, packed_update_word_count(model)));
     }
     return draft_finish(&draft, out, err);
 }
@@ -147,7 +148,7 @@ enum gm_status gm_diloco_inner_init_program(const struct gm_model *model, enum g
     GM_TRY(draft_init(&draft, model, err));
     for (uint32_t s = 0; s < gm_optimizer_state_count(kind); s++)
         gm_train_zeros_output(model, draft.builder, gm_optimizer_state_prefix(kind, s));
-    gm_builder_output(draft.builder, "steps", zero_words(&draft, 1));
+    gm_builder_output(draft.builder, "steps", zero_u32_vector_add(&draft, 1));
     gm_builder_output(draft.builder, "loss_sum", constant_vector(&draft, 0, 1));
     return draft_finish(&draft, out, err);
 }
@@ -157,15 +158,15 @@ enum gm_status gm_diloco_pack_program(const struct gm_model *model, struct gm_pr
 {
     struct draft draft;
     GM_TRY(draft_init(&draft, model, err));
-    const gm_value params = params_input(&draft, "");
-    const gm_value steps = vector_input(&draft, "steps", GM_DTYPE_U32, 1);
-    const gm_value loss_sum = vector_input(&draft, "loss_sum", GM_DTYPE_F32, 1);
-    const gm_value start = params_input(&draft, "start.");
-    const gm_value share = node1(&draft, GM_OP_RECIPROCAL_COUNT, steps, 0);
-    gm_builder_output(draft.builder, "loss", node2(&draft, GM_OP_MUL, loss_sum, share));
+    const gm_value params = param_inputs_add(&draft, "");
+    const gm_value steps = vector_input_add(&draft, "steps", GM_DTYPE_U32, 1);
+    const gm_value loss_sum = vector_input_add(&draft, "loss_sum", GM_DTYPE_F32, 1);
+    const gm_value start = param_inputs_add(&draft, "start.");
+    const gm_value share = unary_node_add(&draft, GM_OP_RECIPROCAL_COUNT, steps, 0);
+    gm_builder_output(draft.builder, "loss", binary_node_add(&draft, GM_OP_MUL, loss_sum, share));
     for (uint32_t i = 0; i < model->param_count; i++)
-        draft.parts[i] =
-            node1(&draft, GM_OP_PACK_INT4, node2(&draft, GM_OP_SUB, start + i, params + i), 0);
+        draft.parts[i] = unary_node_add(
+            &draft, GM_OP_PACK_INT4, binary_node_add(&draft, GM_OP_SUB, start + i, params + i), 0);
     gm_builder_output(draft.builder, "update", parts_join(&draft, model->param_count));
     return draft_finish(&draft, out, err);
 }
@@ -175,8 +176,9 @@ enum gm_status gm_diloco_apply_program(const struct gm_model *model, struct gm_p
 {
     struct draft draft;
     GM_TRY(draft_init(&draft, model, err));
-    const gm_value params = params_input(&draft, "");
-    const gm_value update = vector_input(&draft, "update", GM_DTYPE_U32, update_words(model));
+    const gm_value params = param_inputs_add(&draft, "");
+    const gm_value update =
+        vector_input_add(&draft, "update", GM_DTYPE_U32, packed_update_word_count(model));
     uint64_t start = 0;
     for (uint32_t i = 0; i < model->param_count; start += packed_word_count(model, i, i + 1), i++)
         gm_builder_output(draft.builder, model->params[i].name,
@@ -214,7 +216,7 @@ static bool span_next(const struct gm_model *model, struct span *span)
     *span = (struct span){span->end, span->end, span->start + span->words, 0};
     for (; span->end < model->param_count; span->end++) {
         const uint64_t words = span->words + packed_word_count(model, span->end, span->end + 1);
-        if (span->words > 0 && elements_in(words) > SPAN_COUNT_MAX)
+        if (span->words > 0 && int4_element_count(words) > SPAN_COUNT_MAX)
             break;
         span->words = words;
     }
@@ -223,26 +225,26 @@ static bool span_next(const struct gm_model *model, struct span *span)
 
 static gm_value span_unpack(struct draft *draft, const struct span *span, gm_value update)
 {
-    const uint64_t count = elements_in(span->words);
+    const uint64_t count = int4_element_count(span->words);
     return gm_builder_node(draft->builder, GM_OP_UNPACK_INT4, 1, &update, &span->start, 1, &count);
 }
 
-static void outer_input(struct outer *outer)
+static void outer_step_inputs_add(struct outer *outer)
 {
     struct draft *draft = &outer->draft;
-    const uint64_t words = update_words(draft->model);
+    const uint64_t words = packed_update_word_count(draft->model);
     char name[24];
     for (int group = 0; group < GROUPS; group++)
-        outer->state[group] = params_input(draft, prefixes[group]);
+        outer->state[group] = param_inputs_add(draft, prefixes[group]);
     for (uint32_t age = 0; age < GM_OUTER_UPDATES_KEPT; age++) {
         past_update_name(name, age);
-        outer->kept[age] = vector_input(draft, name, GM_DTYPE_U32, words);
+        outer->kept[age] = vector_input_add(draft, name, GM_DTYPE_U32, words);
     }
     for (uint32_t k = 0; k < outer->replicas; k++) {
         (void)snprintf(name, sizeof name, "%u.loss", k);
-        outer->losses[k] = vector_input(draft, name, GM_DTYPE_F32, 1);
+        outer->losses[k] = vector_input_add(draft, name, GM_DTYPE_F32, 1);
         (void)snprintf(name, sizeof name, "%u.update", k);
-        outer->updates[k] = vector_input(draft, name, GM_DTYPE_U32, words);
+        outer->updates[k] = vector_input_add(draft, name, GM_DTYPE_U32, words);
     }
 }
 
@@ -261,8 +263,8 @@ static gm_value update_squared_norm(struct draft *draft, gm_value update)
     uint32_t count = 0;
     for (struct span span = {0}; span_next(draft->model, &span);)
         draft->parts[count++] =
-            node1(draft, GM_OP_SUM_SQUARES, span_unpack(draft, &span, update), 0);
-    return node1(draft, GM_OP_SUM, parts_join(draft, count), 0);
+            unary_node_add(draft, GM_OP_SUM_SQUARES, span_unpack(draft, &span, update), 0);
+    return unary_node_add(draft, GM_OP_SUM, parts_join(draft, count), 0);
 }
 
 static void clip_factors_compute(struct outer *outer)
@@ -274,11 +276,12 @@ static void clip_factors_compute(struct outer *outer)
     /* With an even number of replicas, an extra zero makes the lower median the middle element. */
     squares[outer->replicas] = constant_vector(draft, 0, 1);
     const gm_value middle = median(draft, squares, outer->replicas | 1);
-    const gm_value most = node2(draft, GM_OP_ADD, middle, constant_vector(draft, SQUARES_FLOOR, 1));
+    const gm_value most =
+        binary_node_add(draft, GM_OP_ADD, middle, constant_vector(draft, SQUARES_FLOOR, 1));
     for (uint32_t k = 0; k < outer->replicas; k++)
-        outer->clips[k] =
-            node1(draft, GM_OP_CLIP_FACTOR, node2(draft, GM_OP_DIV, outer->clips[k], most),
-                  gm_attr_from_f32(1));
+        outer->clips[k] = unary_node_add(draft, GM_OP_CLIP_FACTOR,
+                                         binary_node_add(draft, GM_OP_DIV, outer->clips[k], most),
+                                         gm_attr_from_f32(1));
 }
 
 /* Sums the replicas' clipped updates in the tree order of gm_tree_sum. Each update is unpacked
@@ -289,56 +292,59 @@ static gm_value clipped_sum(struct outer *outer, const struct span *span, uint32
 {
     struct draft *draft = &outer->draft;
     if (count == 1)
-        return node2(draft, GM_OP_SCALE_BY, span_unpack(draft, span, outer->updates[first]),
-                     outer->clips[first]);
+        return binary_node_add(draft, GM_OP_SCALE_BY,
+                               span_unpack(draft, span, outer->updates[first]),
+                               outer->clips[first]);
     uint32_t half = 1;
     while (half * 2 < count)
         half *= 2;
     const gm_value left = clipped_sum(outer, span, first, half);
-    return node2(draft, GM_OP_ADD, left, clipped_sum(outer, span, first + half, count - half));
+    return binary_node_add(draft, GM_OP_ADD, left,
+                           clipped_sum(outer, span, first + half, count - half));
 }
 
-static void param_step(struct outer *outer, uint32_t i, gm_value gradient)
+static void param_nesterov_step_add(struct outer *outer, uint32_t i, gm_value gradient)
 {
     const uint64_t momentum = gm_attr_from_f32((float)outer->config->momentum);
     struct draft *draft = &outer->draft;
     const uint32_t count = draft->model->param_count;
-    outer->squares[i] = node1(draft, GM_OP_SUM_SQUARES, gradient, 0);
-    const gm_value buffer = node2(draft, GM_OP_ADD, gradient,
-                                  node1(draft, GM_OP_SCALE, outer->state[MOMENTUM] + i, momentum));
-    const gm_value direction =
-        node2(draft, GM_OP_ADD, gradient, node1(draft, GM_OP_SCALE, buffer, momentum));
+    outer->squares[i] = unary_node_add(draft, GM_OP_SUM_SQUARES, gradient, 0);
+    const gm_value buffer =
+        binary_node_add(draft, GM_OP_ADD, gradient,
+                        unary_node_add(draft, GM_OP_SCALE, outer->state[MOMENTUM] + i, momentum));
+    const gm_value direction = binary_node_add(
+        draft, GM_OP_ADD, gradient, unary_node_add(draft, GM_OP_SCALE, buffer, momentum));
     const gm_value step =
-        node1(draft, GM_OP_SCALE, direction, gm_attr_from_f32((float)outer->config->lr));
-    const gm_value owed = node2(draft, GM_OP_SUB, outer->state[ERROR] + i, step);
-    draft->parts[i] = node1(draft, GM_OP_PACK_INT4, owed, 0);
+        unary_node_add(draft, GM_OP_SCALE, direction, gm_attr_from_f32((float)outer->config->lr));
+    const gm_value owed = binary_node_add(draft, GM_OP_SUB, outer->state[ERROR] + i, step);
+    draft->parts[i] = unary_node_add(draft, GM_OP_PACK_INT4, owed, 0);
     const gm_value before = outer->state[WEIGHT] + i;
     const gm_value after = weight_update_apply(draft, i, before, draft->parts[i], 0);
     outer->next[WEIGHT * count + i] = after;
     outer->next[ERROR * count + i] =
-        node2(draft, GM_OP_SUB, owed, node2(draft, GM_OP_SUB, after, before));
+        binary_node_add(draft, GM_OP_SUB, owed, binary_node_add(draft, GM_OP_SUB, after, before));
     outer->next[MOMENTUM * count + i] = buffer;
 }
 
-static void params_step(struct outer *outer)
+static void all_param_updates_add(struct outer *outer)
 {
     struct draft *draft = &outer->draft;
     const struct gm_model *model = draft->model;
     for (struct span span = {0}; span_next(model, &span);) {
         const gm_value mean =
-            node1(draft, GM_OP_SCALE, clipped_sum(outer, &span, 0, outer->replicas),
-                  gm_attr_from_f32(1.0f / (float)outer->replicas));
+            unary_node_add(draft, GM_OP_SCALE, clipped_sum(outer, &span, 0, outer->replicas),
+                           gm_attr_from_f32(1.0f / (float)outer->replicas));
         for (uint32_t i = span.first; i < span.end; i++) {
             const struct gm_tensor_desc *desc = &model->params[i].desc;
-            const uint64_t columns[2] = {elements_in(packed_word_count(model, span.first, i)),
-                                         gm_tensor_count(desc)};
+            const uint64_t columns[2] = {
+                int4_element_count(packed_word_count(model, span.first, i)), gm_tensor_count(desc)};
             gm_value own =
-                columns[1] == elements_in(span.words)
+                columns[1] == int4_element_count(span.words)
                     ? mean
                     : gm_builder_node(draft->builder, GM_OP_SLICE_COLS, 1, &mean, columns, 0, NULL);
             own = gm_builder_node(draft->builder, GM_OP_RESHAPE, 1, &own, NULL, desc->rank,
                                   desc->dims);
-            param_step(outer, i, own);
+            param_nesterov_step_add(outer, i, own);
         }
     }
 }
@@ -352,11 +358,11 @@ static gm_value mean_loss(struct outer *outer)
     for (uint32_t k = 0; k < outer->replicas; k++)
         losses[k] = median(draft, (gm_value[]){least, outer->losses[k], most}, 3);
     const gm_value all = gm_columns_join(draft->builder, losses, outer->replicas);
-    return node1(draft, GM_OP_SCALE, node1(draft, GM_OP_SUM, all, 0),
-                 gm_attr_from_f32(1.0f / (float)outer->replicas));
+    return unary_node_add(draft, GM_OP_SCALE, unary_node_add(draft, GM_OP_SUM, all, 0),
+                          gm_attr_from_f32(1.0f / (float)outer->replicas));
 }
 
-static void outer_output(struct outer *outer)
+static void outer_step_outputs_add(struct outer *outer)
 {
     struct draft *draft = &outer->draft;
     const uint32_t count = draft->model->param_count;
@@ -370,11 +376,11 @@ static void outer_output(struct outer *outer)
         past_update_name(name, age);
         gm_builder_output(draft->builder, name,
                           age == 0 ? parts_join(draft, count)
-                                   : node1(draft, GM_OP_COPY, outer->kept[age - 1], 0));
+                                   : unary_node_add(draft, GM_OP_COPY, outer->kept[age - 1], 0));
     }
     gm_builder_output(draft->builder, "mean_loss", mean_loss(outer));
     const gm_value squares = gm_columns_join(draft->builder, outer->squares, count);
-    gm_builder_output(draft->builder, "grad_squares", node1(draft, GM_OP_SUM, squares, 0));
+    gm_builder_output(draft->builder, "grad_squares", unary_node_add(draft, GM_OP_SUM, squares, 0));
 }
 
 enum gm_status gm_diloco_outer_program(const struct gm_model *model,
@@ -389,10 +395,10 @@ enum gm_status gm_diloco_outer_program(const struct gm_model *model,
         gm_builder_fail(outer.draft.builder, GM_NO_MEMORY, "not enough memory to build a program");
     } else {
         outer.squares = outer.next + (size_t)GROUPS * model->param_count;
-        outer_input(&outer);
+        outer_step_inputs_add(&outer);
         clip_factors_compute(&outer);
-        params_step(&outer);
-        outer_output(&outer);
+        all_param_updates_add(&outer);
+        outer_step_outputs_add(&outer);
     }
     gm_mem_free(outer.next);
     return draft_finish(&outer.draft, out, err);

@@ -10,25 +10,25 @@
    audit would rarely sample. The value is far below the rounding error of any pair that matters. */
 static const float WEIGHT_MIN = 0x1p-40F;
 
-static gm_value node(struct gm_builder *builder, enum gm_op op, gm_value a, gm_value b)
+static gm_value op_node_add(struct gm_builder *builder, enum gm_op op, gm_value a, gm_value b)
 {
     return gm_builder_node(builder, op, b == GM_VALUE_NONE ? 1 : 2, (gm_value[]){a, b}, NULL, 0,
                            NULL);
 }
 
-static gm_value scaled(struct gm_builder *builder, gm_value x, float factor)
+static gm_value scale_node_add(struct gm_builder *builder, gm_value x, float factor)
 {
     return gm_builder_node(builder, GM_OP_SCALE, 1, &x, (uint64_t[]){gm_attr_from_f32(factor)}, 0,
                            NULL);
 }
 
-static gm_value reshaped(struct gm_builder *builder, gm_value x, uint32_t rank,
-                         const uint64_t *dims)
+static gm_value reshape_node_add(struct gm_builder *builder, gm_value x, uint32_t rank,
+                                 const uint64_t *dims)
 {
     return gm_builder_node(builder, GM_OP_RESHAPE, 1, &x, NULL, rank, dims);
 }
 
-static gm_value column(struct gm_builder *builder, gm_value x, uint64_t index)
+static gm_value column_slice_add(struct gm_builder *builder, gm_value x, uint64_t index)
 {
     return gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &x, (uint64_t[]){index, 1}, 0, NULL);
 }
@@ -54,13 +54,13 @@ static gm_value *reference_params_input(const struct gm_dpo *dpo, const struct g
     return copy;
 }
 
-static gm_value sequences_input(struct gm_builder *builder, const char *name, uint64_t pairs,
-                                uint64_t seq)
+static gm_value sequence_pairs_input_add(struct gm_builder *builder, const char *name,
+                                         uint64_t pairs, uint64_t seq)
 {
     const struct gm_tensor_desc desc =
         gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){pairs, 2 * seq});
-    return reshaped(builder, gm_builder_input(builder, GM_SOURCE_DATA, name, desc), 2,
-                    (uint64_t[]){2 * pairs, seq});
+    return reshape_node_add(builder, gm_builder_input(builder, GM_SOURCE_DATA, name, desc), 2,
+                            (uint64_t[]){2 * pairs, seq});
 }
 
 struct batch {
@@ -77,7 +77,7 @@ static gm_value token_losses(const struct gm_model *model, struct gm_builder *bu
     const gm_value logits = batch->shape == NULL
                                 ? gm_model_forward(model, builder, params, data->x)
                                 : gm_model_forward_packed(model, builder, params, data);
-    return node(builder, GM_OP_TOKEN_LOSSES, logits, data->targets);
+    return op_node_add(builder, GM_OP_TOKEN_LOSSES, logits, data->targets);
 }
 
 /* Returns log p - log p_reference for each token. Subtracting two long sums instead would lose
@@ -93,7 +93,7 @@ static gm_value log_ratios_build(const struct gm_model *model, struct gm_builder
     const gm_value reference =
         copy != NULL ? token_losses(model, builder, copy, batch)
                      : token_losses(model->base, builder, params + model->param_count, batch);
-    return node(builder, GM_OP_SUB, reference, token_losses(model, builder, params, batch));
+    return op_node_add(builder, GM_OP_SUB, reference, token_losses(model, builder, params, batch));
 }
 
 /* Builds the loss from `gains`, each sequence's log p - log p_reference. log(1 + exp(z)) is
@@ -102,20 +102,22 @@ static struct gm_dpo_loss loss_build(const struct gm_dpo *dpo, struct gm_builder
                                      gm_value gains, const struct batch *batch)
 {
     const uint64_t pairs = batch->pairs;
-    const gm_value rewards =
-        reshaped(builder, scaled(builder, gains, (float)dpo->beta), 2, (uint64_t[]){pairs, 2});
-    const gm_value chosen = column(builder, rewards, 0);
-    const gm_value z = node(builder, GM_OP_SUB, column(builder, rewards, 1), chosen);
+    const gm_value rewards = reshape_node_add(
+        builder, scale_node_add(builder, gains, (float)dpo->beta), 2, (uint64_t[]){pairs, 2});
+    const gm_value chosen = column_slice_add(builder, rewards, 0);
+    const gm_value z =
+        op_node_add(builder, GM_OP_SUB, column_slice_add(builder, rewards, 1), chosen);
     const gm_value zero = gm_builder_node(
         builder, GM_OP_FILL, 0, NULL, (uint64_t[]){gm_attr_from_f32(0)}, 2, (uint64_t[]){pairs, 1});
     const gm_value target =
         batch->shape != NULL
-            ? gm_packed_pair_targets(builder, batch->shape, batch->data.sequences)
+            ? gm_packed_pair_targets_build(builder, batch->shape, batch->data.sequences)
             : gm_builder_node(builder, GM_OP_IOTA, 0, NULL, (uint64_t[]){1}, 1, &pairs);
-    const gm_value loss =
-        node(builder, GM_OP_CROSS_ENTROPY, node(builder, GM_OP_CONCAT_COLS, zero, z), target);
-    const gm_value least = scaled(builder, node(builder, GM_OP_SUM, z, GM_VALUE_NONE), WEIGHT_MIN);
-    return (struct gm_dpo_loss){loss, node(builder, GM_OP_ADD, loss, least), rewards};
+    const gm_value loss = op_node_add(builder, GM_OP_CROSS_ENTROPY,
+                                      op_node_add(builder, GM_OP_CONCAT_COLS, zero, z), target);
+    const gm_value least =
+        scale_node_add(builder, op_node_add(builder, GM_OP_SUM, z, GM_VALUE_NONE), WEIGHT_MIN);
+    return (struct gm_dpo_loss){loss, op_node_add(builder, GM_OP_ADD, loss, least), rewards};
 }
 
 struct gm_dpo_loss gm_dpo_loss(const struct gm_dpo *dpo, const struct gm_model *model,
@@ -125,12 +127,12 @@ struct gm_dpo_loss gm_dpo_loss(const struct gm_dpo *dpo, const struct gm_model *
     gm_value *copy =
         dpo->reference_copy ? reference_params_input(dpo, model, builder, params) : NULL;
     struct batch batch = {.pairs = pairs};
-    batch.data.x = sequences_input(builder, "x", pairs, seq);
-    batch.data.targets = sequences_input(builder, "y", pairs, seq);
+    batch.data.x = sequence_pairs_input_add(builder, "x", pairs, seq);
+    batch.data.targets = sequence_pairs_input_add(builder, "y", pairs, seq);
     gm_value gains = log_ratios_build(model, builder, params, copy, &batch);
     gm_mem_free(copy);
-    gains = reshaped(builder, gains, 3, (uint64_t[]){1, 2 * pairs, seq});
-    return loss_build(dpo, builder, node(builder, GM_OP_SUM_CHANNELS, gains, GM_VALUE_NONE),
+    gains = reshape_node_add(builder, gains, 3, (uint64_t[]){1, 2 * pairs, seq});
+    return loss_build(dpo, builder, op_node_add(builder, GM_OP_SUM_CHANNELS, gains, GM_VALUE_NONE),
                       &batch);
 }
 
@@ -143,7 +145,7 @@ struct gm_dpo_loss gm_dpo_loss_packed(const struct gm_dpo *dpo, const struct gm_
     const struct batch batch = {shape, gm_packed_inputs_add(builder, shape), shape->pairs};
     gm_value gains = log_ratios_build(model, builder, params, copy, &batch);
     gm_mem_free(copy);
-    gains = reshaped(builder, gains, 2, (uint64_t[]){gm_packed_head_tokens(shape), 1});
+    gains = reshape_node_add(builder, gains, 2, (uint64_t[]){gm_packed_head_token_count(shape), 1});
     /* Sum the tokens of each sequence with the embedding's gradient, which adds up the rows that
        share an index. */
     gains =

@@ -4,12 +4,12 @@
 
 enum { JOIN_MAX = 8 };
 
-static gm_value node1(struct gm_builder *builder, enum gm_op op, gm_value x, uint64_t attr)
+static gm_value unary_node_add(struct gm_builder *builder, enum gm_op op, gm_value x, uint64_t attr)
 {
     return gm_builder_node(builder, op, 1, &x, &attr, 0, NULL);
 }
 
-static gm_value node2(struct gm_builder *builder, enum gm_op op, gm_value a, gm_value b)
+static gm_value binary_node_add(struct gm_builder *builder, enum gm_op op, gm_value a, gm_value b)
 {
     return gm_builder_node(builder, op, 2, (gm_value[]){a, b}, NULL, 0, NULL);
 }
@@ -37,7 +37,8 @@ gm_value gm_columns_join(struct gm_builder *builder, gm_value *values, uint32_t 
     return values[0];
 }
 
-static gm_value result_of(const struct gm_site_results *results, uint32_t site, uint32_t index)
+static gm_value site_result_value(const struct gm_site_results *results, uint32_t site,
+                                  uint32_t index)
 {
     return results->first + site * (2 + results->param_count) + index;
 }
@@ -46,20 +47,21 @@ gm_value gm_aggregate_weights(struct gm_builder *builder, const struct gm_site_r
 {
     gm_value weights[GM_AGGREGATE_SITES_MAX];
     for (uint32_t i = 0; i < results->count; i++)
-        weights[i] = node1(builder, GM_OP_RECIPROCAL_COUNT, result_of(results, i, 1), 0);
+        weights[i] =
+            unary_node_add(builder, GM_OP_RECIPROCAL_COUNT, site_result_value(results, i, 1), 0);
     return gm_columns_join(builder, weights, results->count);
 }
 
 gm_value gm_aggregate_middle(struct gm_builder *builder, const struct gm_site_results *results,
                              uint32_t index, gm_value weights, uint32_t percent)
 {
-    const gm_value first = result_of(results, 0, 2 + index);
+    const gm_value first = site_result_value(results, 0, 2 + index);
     const struct gm_tensor_desc *found = gm_builder_desc(builder, first);
     const struct gm_tensor_desc desc = found == NULL ? (struct gm_tensor_desc){0} : *found;
     const uint64_t column[2] = {gm_tensor_count(&desc), 1}, attr = percent;
     gm_value columns[GM_AGGREGATE_SITES_MAX];
     for (uint32_t i = 0; i < results->count; i++) {
-        const gm_value sum = result_of(results, i, 2 + index);
+        const gm_value sum = site_result_value(results, i, 2 + index);
         columns[i] = gm_builder_node(builder, GM_OP_RESHAPE, 1, &sum, NULL, 2, column);
     }
     const gm_value both[2] = {gm_columns_join(builder, columns, results->count), weights};
@@ -72,10 +74,11 @@ static gm_value mean_loss(struct gm_builder *builder, const struct gm_model *mod
 {
     const gm_value logits = gm_model_forward(model, builder, params, x);
     const enum gm_op op = model->loss == GM_LOSS_MSE ? GM_OP_MSE : GM_OP_CROSS_ENTROPY;
-    const gm_value loss = node2(builder, op, logits, y);
+    const gm_value loss = binary_node_add(builder, op, logits, y);
     if (loss == GM_VALUE_NONE)
         return loss;
-    return node2(builder, GM_OP_MUL, loss, node1(builder, GM_OP_RECIPROCAL_COUNT, loss + 1, 0));
+    return binary_node_add(builder, GM_OP_MUL, loss,
+                           unary_node_add(builder, GM_OP_RECIPROCAL_COUNT, loss + 1, 0));
 }
 
 /* Clamps x to [-GM_JUDGE_MOST, GM_JUDGE_MOST] by taking the median of the three. NaN sorts last,
@@ -103,14 +106,15 @@ gm_value gm_aggregate_judge(struct gm_builder *builder, const struct gm_model *m
     const gm_value before = mean_loss(builder, model, params, x, y);
     for (uint32_t i = 0; i < results->count; i++) {
         for (uint32_t p = 0; p < model->param_count; p++) {
-            const gm_value own = node1(builder, GM_OP_SCALE, result_of(results, i, 2 + p),
-                                       gm_attr_from_f32(1.0f / (float)people));
-            moved[p] = node2(builder, GM_OP_SUB, params[p], own);
+            const gm_value own =
+                unary_node_add(builder, GM_OP_SCALE, site_result_value(results, i, 2 + p),
+                               gm_attr_from_f32(1.0f / (float)people));
+            moved[p] = binary_node_add(builder, GM_OP_SUB, params[p], own);
         }
         const gm_value after = mean_loss(builder, model, moved, x, y);
-        harm[i] = loss_change_clamp(builder, node2(builder, GM_OP_SUB, after, before));
+        harm[i] = loss_change_clamp(builder, binary_node_add(builder, GM_OP_SUB, after, before));
     }
     gm_mem_free(moved);
     const gm_value all = gm_columns_join(builder, harm, results->count);
-    return node1(builder, GM_OP_SCALE, all, gm_attr_from_f32(-1.0f));
+    return unary_node_add(builder, GM_OP_SCALE, all, gm_attr_from_f32(-1.0f));
 }

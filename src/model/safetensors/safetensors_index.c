@@ -59,7 +59,7 @@ static enum gm_status part_open(struct reader *r, const json_t *value, struct gm
 }
 
 /* Moves the shards' tensor entries into the combined file, which then owns them. */
-static enum gm_status entries_take(struct reader *r, struct gm_error *err)
+static enum gm_status shard_entries_merge(struct reader *r, struct gm_error *err)
 {
     struct gm_safetensors *file = r->file;
     uint64_t count = 0;
@@ -123,7 +123,7 @@ static enum gm_status index_read(struct reader *r, struct gm_error *err)
     void *at = json_object_iter((json_t *)r->map);
     for (; at != NULL; at = json_object_iter_next((json_t *)r->map, at))
         GM_TRY(part_open(r, json_object_iter_value(at), err));
-    GM_TRY(entries_take(r, err));
+    GM_TRY(shard_entries_merge(r, err));
     return map_check(r, err);
 }
 

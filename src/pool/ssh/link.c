@@ -219,7 +219,7 @@ static bool is_login_failure_line(const char *line)
 /* Takes NAME from ssh's line "Host key for NAME has changed and ...", which older clients begin
    with the key's type. A jump host's banner could forge that line, so only a plain name goes into
    the command that we suggest to the user. */
-static void changed_key_note(struct login *login, const char *line)
+static void changed_key_host_parse(struct login *login, const char *line)
 {
     const char *name = strstr(line, "ost key for "), *end = strstr(line, " has changed and ");
     if (name == NULL || end == NULL || end < (name += strlen("ost key for ")))
@@ -250,7 +250,7 @@ static void login_advise(const struct login *login, char out[static GM_ERROR_TEX
 /* Finds the cause of a failed login in ssh's output, since ssh has one exit code for all failures.
    The first cause that it names is kept, because later lines may only say that a jump host has hung
    up. */
-static void login_line_take(void *ctx, const char *line)
+static void login_output_line_handle(void *ctx, const char *line)
 {
     struct login *login = ctx;
     if (login->show != NULL && !is_login_failure_line(line) &&
@@ -259,7 +259,7 @@ static void login_line_take(void *ctx, const char *line)
     if (login->failure != GM_PEER)
         return;
     last_line_keep(login->link, line);
-    changed_key_note(login, line);
+    changed_key_host_parse(login, line);
     if (strstr(line, "Host key verification failed") != NULL)
         login->failure = GM_UNTRUSTED;
     else if (strstr(line, "Permission denied (") != NULL)
@@ -272,7 +272,7 @@ static enum gm_status login_await(struct login *login, struct gm_error *err)
 {
     struct gm_ssh_link *link = login->link;
     const uint64_t begun_ms = now_ms();
-    while (gm_ssh_process_step(&link->master, GM_SSH_POLL_MS, login_line_take, login)) {
+    while (gm_ssh_process_step(&link->master, GM_SSH_POLL_MS, login_output_line_handle, login)) {
         GM_TRY(stop_check(link, err));
         if (gm_path_exists(link->socket))
             return GM_OK;

@@ -13,7 +13,7 @@ enum {
     PATIENCE_MS = 180000, /* an OpenCL driver may compile the start-up test for minutes */
 };
 
-void gm_remote_line_take(void *ctx, const char *line)
+void gm_remote_output_line_parse(void *ctx, const char *line)
 {
     static const char mark[] = "gradmill: ";
     struct gm_remote_reader *reader = ctx;
@@ -69,8 +69,8 @@ static enum gm_status shell_code_finish(struct gm_remote *remote, struct gm_ssh_
 {
     reader->has_begun = reader->done = false;
     reader->last[0] = '\0';
-    GM_TRY(gm_ssh_command_finish(&remote->link, process, input, PATIENCE_MS, gm_remote_line_take,
-                                 reader, err));
+    GM_TRY(gm_ssh_command_finish(&remote->link, process, input, PATIENCE_MS,
+                                 gm_remote_output_line_parse, reader, err));
     if (reader->done)
         return GM_OK;
     GM_TRY(gm_ssh_link_check(&remote->link, err));

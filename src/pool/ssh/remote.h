@@ -48,7 +48,7 @@ struct gm_remote_reader {
 };
 
 /* Parses one line of the script's output for the gm_remote_reader that `ctx` points to. */
-gm_ssh_line_fn gm_remote_line_take;
+gm_ssh_line_fn gm_remote_output_line_parse;
 
 /* Runs the script's subcommand `greet`, after creating its folder and uploading it if need be. Call
    this before any other subcommand. Returns GM_UNSUPPORTED if the login does not run commands. */

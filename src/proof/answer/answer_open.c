@@ -51,7 +51,7 @@ static uint64_t subtree_end(uint64_t first, uint64_t limit, uint64_t chunk_count
 
 /* This function copies needed chunks, and the next one hashes the others. Each consumes up to
    `count` chunks, and returns how many it consumed. */
-static uint64_t chunks_keep(struct opener *o, const uint8_t *chunks, uint64_t count)
+static uint64_t needed_chunks_copy(struct opener *o, const uint8_t *chunks, uint64_t count)
 {
     const struct gm_chunk_run *run = &o->need->runs.runs[o->run];
     const uint64_t left = run->first + run->count - o->chunk;
@@ -80,7 +80,7 @@ static uint64_t chunks_hash_into_sibling(struct opener *o, const uint8_t *chunks
     return count;
 }
 
-static void chunks_take(struct opener *o, const uint8_t *chunks, uint64_t count)
+static void chunks_copy_or_hash(struct opener *o, const uint8_t *chunks, uint64_t count)
 {
     const struct gm_chunk_runs *runs = &o->need->runs;
     if (o->cvs != NULL) {
@@ -93,7 +93,7 @@ static void chunks_take(struct opener *o, const uint8_t *chunks, uint64_t count)
         const uint64_t needed =
             o->run < runs->count ? runs->runs[o->run].first : o->need->layout.tile_count;
         const uint64_t taken = o->chunk >= needed
-                                   ? chunks_keep(o, chunks, count)
+                                   ? needed_chunks_copy(o, chunks, count)
                                    : chunks_hash_into_sibling(o, chunks, count, needed);
         o->chunk += taken;
         chunks += taken * GM_TILE_BYTES;
@@ -101,7 +101,7 @@ static void chunks_take(struct opener *o, const uint8_t *chunks, uint64_t count)
     }
 }
 
-static void rows_take(struct opener *o, struct gm_bytes rows, uint8_t *slice)
+static void opener_rows_consume(struct opener *o, struct gm_bytes rows, uint8_t *slice)
 {
     struct gm_tile_layout band = o->need->layout; /* the tile layout of these rows alone */
     band.rows = rows.size_bytes / band.row_size_bytes;
@@ -111,12 +111,12 @@ static void rows_take(struct opener *o, struct gm_bytes rows, uint8_t *slice)
     for (uint64_t at = 0; at < band.blob_bytes; at += SLICE_BYTES) {
         const uint64_t size_bytes = gm_u64_min(SLICE_BYTES, band.blob_bytes - at);
         gm_tile_pack(&band, rows.data, at, slice, size_bytes);
-        chunks_take(o, slice, size_bytes / GM_TILE_BYTES);
+        chunks_copy_or_hash(o, slice, size_bytes / GM_TILE_BYTES);
     }
     o->taken_bytes += rows.size_bytes;
 }
 
-static void bytes_take(struct opener *o, struct gm_bytes bytes)
+static void opener_bytes_consume(struct opener *o, struct gm_bytes bytes)
 {
     uint8_t *partial = o->work->partial;
     for (uint64_t at = 0, size; at < bytes.size_bytes; at += size) {
@@ -126,13 +126,13 @@ static void bytes_take(struct opener *o, struct gm_bytes bytes)
         size = whole ? left - left % GM_TILE_BYTES : gm_u64_min(left, GM_TILE_BYTES - held);
         o->taken_bytes += size;
         if (whole) {
-            chunks_take(o, bytes.data + at, size / GM_TILE_BYTES);
+            chunks_copy_or_hash(o, bytes.data + at, size / GM_TILE_BYTES);
             continue;
         }
         memcpy(partial + held, bytes.data + at, size);
         memset(partial + held + size, 0, GM_TILE_BYTES - held - size);
         if (held + size == GM_TILE_BYTES || o->taken_bytes == o->need->layout.data_bytes)
-            chunks_take(o, partial, 1);
+            chunks_copy_or_hash(o, partial, 1);
     }
 }
 
@@ -170,9 +170,9 @@ static enum gm_status piece_consume(void *ctx, const struct gm_tap_piece *piece,
     if (o->work == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "audit: not enough memory to open a value");
     if (need->layout.tiled)
-        rows_take(o, piece->bytes, opening->slice);
+        opener_rows_consume(o, piece->bytes, opening->slice);
     else
-        bytes_take(o, piece->bytes);
+        opener_bytes_consume(o, piece->bytes);
     if (o->taken_bytes == need->layout.data_bytes) {
         gm_mem_free(o->work);
         o->work = NULL;
@@ -194,8 +194,8 @@ static bool opener_init(struct opener *o, struct gm_audit_need *need)
     return o->data != NULL && o->sibling != NULL;
 }
 
-static enum gm_status opening_run(struct opening *opening, const struct gm_audit_values *values,
-                                  struct gm_error *err)
+static enum gm_status needed_values_open(struct opening *opening,
+                                         const struct gm_audit_values *values, struct gm_error *err)
 {
     const struct gm_tap tap = {opening, is_value_needed, piece_consume};
     GM_TRY(values->tap(values->ctx, &tap, err));
@@ -219,7 +219,7 @@ enum gm_status gm_answer_open(struct gm_audit_needs *needs, const struct gm_audi
     for (uint32_t i = 0; i < needs->count && ready; i++)
         ready = opener_init(&opening.openers[i], &needs->needs[i]);
     const enum gm_status status =
-        ready ? opening_run(&opening, values, err)
+        ready ? needed_values_open(&opening, values, err)
               : gm_error_set(err, GM_NO_MEMORY, "audit: not enough memory to open a value");
     for (uint32_t i = 0; i < needs->count && opening.openers != NULL; i++)
         gm_mem_free(opening.openers[i].work);
@@ -249,7 +249,7 @@ enum gm_status gm_answer_chunk_hashes(const struct gm_program *program, struct g
     opener.cvs = cvs;
     const enum gm_status status =
         opening.slice != NULL
-            ? opening_run(&opening, values, err)
+            ? needed_values_open(&opening, values, err)
             : gm_error_set(err, GM_NO_MEMORY, "audit: not enough memory to open a value");
     gm_mem_free(opener.work);
     gm_mem_free(opening.slice);

@@ -79,8 +79,9 @@ static enum gm_status unreached_share_estimate(struct survey *s, struct gm_audit
     return GM_OK;
 }
 
-enum gm_status gm_audit_unreached_find(const struct gm_program *program,
-                                       struct gm_audit_unreached *out, struct gm_error *err)
+enum gm_status gm_audit_unreached_share_estimate(const struct gm_program *program,
+                                                 struct gm_audit_unreached *out,
+                                                 struct gm_error *err)
 {
     struct survey s = {.effort = gm_audit_effort(true)};
     *out = (struct gm_audit_unreached){0, 0};

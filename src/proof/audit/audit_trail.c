@@ -57,8 +57,8 @@ static void task_specific_values_mark(struct trail *t)
     }
 }
 
-static enum gm_status list_add(struct trail *t, uint64_t iteration, gm_value value,
-                               struct gm_error *err)
+static enum gm_status trail_value_add(struct trail *t, uint64_t iteration, gm_value value,
+                                      struct gm_error *err)
 {
     for (uint32_t i = 0; i < t->count; i++) {
         if (t->list[i].iteration == iteration && t->list[i].value == value)
@@ -79,7 +79,7 @@ static enum gm_status operand_mark(struct trail *t, gm_value value, struct gm_er
     if (!origin.is_record)
         return GM_OK;
     if (origin.iteration != t->iteration)
-        return list_add(t, origin.iteration, origin.value, err);
+        return trail_value_add(t, origin.iteration, origin.value, err);
     t->wanted[origin.value] = true;
     return GM_OK;
 }
@@ -126,7 +126,7 @@ static enum gm_status iteration_walk_back(struct trail *t, struct gm_error *err)
             const bool unread_loss =
                 t->wide && node->op == GM_OP_CROSS_ENTROPY && j < CROSS_ENTROPY_M && !wanted[j];
             if (gm_audit_committed(program, n, j) && !unread_loss)
-                GM_TRY(list_add(t, t->iteration, node->output_first + j, err));
+                GM_TRY(trail_value_add(t, t->iteration, node->output_first + j, err));
         }
         GM_TRY(operands_follow(t, node, err));
     }
@@ -154,9 +154,9 @@ static bool earlier_iteration_enter(struct trail *t)
 
 /* Lists the trail that starts at the tiles `from`. The caller has set `t.view`, `t.wide` and
    `t.count_max`. */
-static enum gm_status trail_find(struct trail t, const struct gm_audit_tile *from,
-                                 uint32_t from_count, struct gm_audit_value **out, uint32_t *count,
-                                 struct gm_error *err)
+static enum gm_status trail_values_list(struct trail t, const struct gm_audit_tile *from,
+                                        uint32_t from_count, struct gm_audit_value **out,
+                                        uint32_t *count, struct gm_error *err)
 {
     const struct gm_program *program = t.view->program;
     enum gm_status status = GM_OK;
@@ -190,8 +190,8 @@ enum gm_status gm_audit_trail(const struct gm_audit_view *view, uint64_t iterati
                               struct gm_audit_value **out, uint32_t *count, struct gm_error *err)
 {
     const struct gm_audit_tile from = {.iteration = iteration, .node = node};
-    return trail_find((struct trail){.view = view, .count_max = GM_AUDIT_TRAIL_MAX}, &from, 1, out,
-                      count, err);
+    return trail_values_list((struct trail){.view = view, .count_max = GM_AUDIT_TRAIL_MAX}, &from,
+                             1, out, count, err);
 }
 
 static int audit_value_compare(const void *one, const void *other)
@@ -209,7 +209,7 @@ enum gm_status gm_audit_outputs_trail(const struct gm_audit_view *view,
                                       struct gm_error *err)
 {
     const struct trail t = {.view = view, .wide = true, .count_max = GM_AUDIT_OUTPUTS_TRAIL_MAX};
-    GM_TRY(trail_find(t, tiles, tile_count, out, count, err));
+    GM_TRY(trail_values_list(t, tiles, tile_count, out, count, err));
     qsort(*out, *count, sizeof **out, audit_value_compare);
     return GM_OK;
 }

@@ -7,7 +7,7 @@ enum { X, W, OFFSETS, PAST };
 /* Selects the wanted rows as operands, with up to `before` and `after` neighbouring rows. If they
    span several sequences, the cropped operation keeps these at their full length, so that it knows
    where each begins. */
-static void take_window(struct gm_part *part, uint64_t before, uint64_t after)
+static void window_operands_select(struct gm_part *part, uint64_t before, uint64_t after)
 {
     const struct gm_region *w = &part->wanted;
     const uint64_t t_count = part->inputs[X]->dims[1], taps = gm_tensor_cols(part->inputs[W]);
@@ -41,14 +41,14 @@ static void take_window(struct gm_part *part, uint64_t before, uint64_t after)
 void gm_part_causal_conv(struct gm_part *part)
 {
     if (part->output == 0)
-        take_window(part, gm_tensor_cols(part->inputs[W]) - 1, 0);
+        window_operands_select(part, gm_tensor_cols(part->inputs[W]) - 1, 0);
     else
         gm_part_whole(part); /* Only generation reads the second output, the updated past tokens. */
 }
 
 void gm_part_causal_conv_grad_x(struct gm_part *part)
 {
-    take_window(part, 0, gm_tensor_cols(part->inputs[W]) - 1);
+    window_operands_select(part, 0, gm_tensor_cols(part->inputs[W]) - 1);
 }
 
 /* Each row of the weight gradient dw is one channel, so it needs one column of each input. */

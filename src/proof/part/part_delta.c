@@ -46,7 +46,7 @@ static uint64_t chunk_of(struct gm_delta z, uint64_t row)
     return row / z.t_count * gm_delta_chunk_count(z) + row % z.t_count / GM_DELTA_CHUNK;
 }
 
-static void set_chunks(struct box *box, uint64_t first, uint64_t last)
+static void box_chunk_range_set(struct box *box, uint64_t first, uint64_t last)
 {
     box->chunks = (struct range){first, last + 1};
     box->rows = (struct range){gm_delta_span_of(box->z, first, 0).first,
@@ -60,8 +60,8 @@ static struct box box_of_tokens(const struct gm_part *part, const struct gm_regi
     struct box box = {.z = gm_delta_dims_get(part->node, part->inputs),
                       .heads = covering_range(w->col_first, w->col_count, dim),
                       .lines = {0, dim}};
-    set_chunks(&box, chunk_of(box.z, w->row_first),
-               chunk_of(box.z, w->row_first + w->row_count - 1));
+    box_chunk_range_set(&box, chunk_of(box.z, w->row_first),
+                        chunk_of(box.z, w->row_first + w->row_count - 1));
     if (range_size(box.heads) == 1)
         box.lines = (struct range){w->col_first % dim, w->col_first % dim + w->col_count};
     return box;
@@ -107,20 +107,21 @@ static void operand_columns_select(struct gm_part *part, const struct box *box, 
                     0, first);
 }
 
-static void take_heads(struct gm_part *part, const struct box *box, uint32_t slot,
-                       struct range heads, uint64_t dim)
+static void head_operands_select(struct gm_part *part, const struct box *box, uint32_t slot,
+                                 struct range heads, uint64_t dim)
 {
     operand_columns_select(part, box, slot, heads, dim, (struct range){0, dim});
 }
 
-static void take_gates(struct gm_part *part, const struct box *box)
+static void gate_operands_select(struct gm_part *part, const struct box *box)
 {
     const struct range betas = {box->z.heads + box->heads.first, box->z.heads + box->heads.end};
-    take_heads(part, box, GATES, box->heads, 1);
-    take_heads(part, box, GATES, betas, 1);
+    head_operands_select(part, box, GATES, box->heads, 1);
+    head_operands_select(part, box, GATES, betas, 1);
 }
 
-static void shape_states(struct gm_part *part, const struct box *box, uint32_t slot, uint64_t count)
+static void states_shape_set(struct gm_part *part, const struct box *box, uint32_t slot,
+                             uint64_t count)
 {
     gm_part_shape(part, slot, 2,
                   (uint64_t[]){count * box->z.heads * box->z.key_dim, box->z.value_dim});
@@ -128,12 +129,12 @@ static void shape_states(struct gm_part *part, const struct box *box, uint32_t s
 
 /* Selects the box's heads in the checkpointed states `numbers` as operands. The cropped tensor
    begins with the first of these states. */
-static void take_states(struct gm_part *part, const struct box *box, uint32_t slot,
-                        struct range numbers, struct range rows, struct range cols)
+static void state_operands_select(struct gm_part *part, const struct box *box, uint32_t slot,
+                                  struct range numbers, struct range rows, struct range cols)
 {
     const uint64_t dim = box->z.key_dim, all = box->z.heads * dim;
     const uint64_t step = range_size(numbers) > CHUNKS_APART_MAX ? range_size(numbers) : 1;
-    shape_states(part, box, slot, range_size(numbers));
+    states_shape_set(part, box, slot, range_size(numbers));
     for (uint64_t n = numbers.first; n < numbers.end; n += step) {
         const uint64_t first = n * all + box->heads.first * dim + rows.first;
         const uint64_t end = (n + step - 1) * all + (box->heads.end - 1) * dim + rows.end;
@@ -162,7 +163,8 @@ static struct gm_delta_span cropped_span(const struct box *box, uint64_t chunk, 
     return (struct gm_delta_span){span.first - box->rows.first, span.end - box->rows.first, head};
 }
 
-static float *state_of(const struct box *box, void *states, uint64_t number, uint64_t head)
+static float *head_state_pointer(const struct box *box, void *states, uint64_t number,
+                                 uint64_t head)
 {
     return (float *)states + gm_delta_state_at(box->z, number, head);
 }
@@ -191,7 +193,7 @@ static uint32_t checkpoint_output(const struct gm_part *part)
     return is_forward(part) ? STATES_OUTPUT : 1;
 }
 
-static bool wants_tokens(const struct gm_part *part)
+static bool is_output_per_token(const struct gm_part *part)
 {
     return part->output == O_OUTPUT || part->output == E_OUTPUT;
 }
@@ -215,7 +217,7 @@ static struct scan scan_plan(const struct gm_part *part)
     const struct gm_region *w = &part->wanted;
     const struct gm_delta z = gm_delta_dims_get(part->node, part->inputs);
     const uint64_t all = z.heads * z.key_dim, chunks = gm_delta_chunk_count(z);
-    if (wants_tokens(part)) {
+    if (is_output_per_token(part)) {
         const struct box box = box_of_tokens(part, w, z.value_dim);
         return (struct scan){
             box, is_forward(part) ? box.chunks : backward_checkpoint_range(&box), {0, 0}};
@@ -233,7 +235,7 @@ static struct scan scan_plan(const struct gm_part *part)
         s.from = s.wanted;
     s.box.chunks = s.from;
     const struct range of = is_forward(part) ? s.from : backward_checkpoint_range(&s.box);
-    set_chunks(&s.box, of.first, of.end - 1);
+    box_chunk_range_set(&s.box, of.first, of.end - 1);
     return s;
 }
 
@@ -245,8 +247,8 @@ static void scan_chunk(const struct gm_part *part, void *const *slots, const str
         gm_delta_column_forward(box->z, span, j, line, slots[Q], slots[K], slots[V], slots[GATES],
                                 slots[OFFSETS], out[O_OUTPUT], out[E_OUTPUT]);
     else
-        gm_delta_column_back(box->z, span, j, line, slots[Q], slots[K], slots[V], slots[GATES],
-                             out[0]);
+        gm_delta_column_backward(box->z, span, j, line, slots[Q], slots[K], slots[V], slots[GATES],
+                                 out[0]);
 }
 
 /* Computes column j of the wanted checkpoints. A sequence's first checkpoint is the initial state,
@@ -261,17 +263,19 @@ static void checkpoints_column_compute(const struct gm_part *part, void *const *
     for (uint64_t n = s->wanted.first; n < s->wanted.end; n++) {
         if (n % chunks != 0) {
             gm_line_load(line, z.key_dim,
-                         state_of(&s->box, states, n - 1 - s->from.first, head) + j, z.value_dim);
+                         head_state_pointer(&s->box, states, n - 1 - s->from.first, head) + j,
+                         z.value_dim);
             scan_chunk(part, slots, &s->box,
                        cropped_span(&s->box, checkpoint_number(part, z, n - 1), head), j, line);
         } else if (part->node->input_count > INITIAL) {
             const uint64_t batch = n / chunks - s->wanted.first / chunks;
-            gm_line_load(line, z.key_dim, state_of(&s->box, slots[INITIAL], batch, head) + j,
-                         z.value_dim);
+            gm_line_load(line, z.key_dim,
+                         head_state_pointer(&s->box, slots[INITIAL], batch, head) + j, z.value_dim);
         } else {
             continue;
         }
-        gm_line_store(line, z.key_dim, state_of(&s->box, states, n - s->from.first, head) + j,
+        gm_line_store(line, z.key_dim,
+                      head_state_pointer(&s->box, states, n - s->from.first, head) + j,
                       z.value_dim);
     }
 }
@@ -285,14 +289,15 @@ static void output_column_compute(const struct gm_part *part, void *const *slots
     float line[GM_DELTA_DIM_MAX];
     for (uint64_t c = s->box.chunks.first; c < s->box.chunks.end; c++) {
         const uint64_t n = checkpoint_number(part, z, c) - s->from.first;
-        gm_line_load(line, z.key_dim, state_of(&s->box, out[checkpoint_output(part)], n, head) + j,
+        gm_line_load(line, z.key_dim,
+                     head_state_pointer(&s->box, out[checkpoint_output(part)], n, head) + j,
                      z.value_dim);
         scan_chunk(part, slots, &s->box, cropped_span(&s->box, c, head), j, line);
-        if (wants_tokens(part))
+        if (is_output_per_token(part))
             continue;
         const uint64_t batch = c / gm_delta_chunk_count(z) - s->wanted.first;
-        gm_line_store(line, z.key_dim, state_of(&s->box, out[LAST_OUTPUT], batch, head) + j,
-                      z.value_dim);
+        gm_line_store(line, z.key_dim,
+                      head_state_pointer(&s->box, out[LAST_OUTPUT], batch, head) + j, z.value_dim);
     }
 }
 
@@ -305,31 +310,31 @@ static void scan_compute(const struct gm_part *part, void *const *slots, void *o
             (own ? checkpoints_column_compute : output_column_compute)(part, slots, &s, head, j);
     }
     const uint64_t first = (own ? s.from : s.wanted).first * s.box.z.heads * s.box.z.key_dim;
-    wanted_region_copy(part, slots, wants_tokens(part) ? s.box.rows.first : first, out);
+    wanted_region_copy(part, slots, is_output_per_token(part) ? s.box.rows.first : first, out);
 }
 
-static void scan_take_states(struct gm_part *part, const struct scan *s)
+static void scan_state_operands_select(struct gm_part *part, const struct scan *s)
 {
     const uint32_t inputs = part->node->input_count, slot = inputs + checkpoint_output(part);
     const struct range rows = {0, s->box.z.key_dim};
     if (part->output != checkpoint_output(part)) {
-        take_states(part, &s->box, slot, s->from, rows, s->box.lines);
-        if (!wants_tokens(part))
-            shape_states(part, &s->box, inputs + LAST_OUTPUT, range_size(s->wanted));
+        state_operands_select(part, &s->box, slot, s->from, rows, s->box.lines);
+        if (!is_output_per_token(part))
+            states_shape_set(part, &s->box, inputs + LAST_OUTPUT, range_size(s->wanted));
         return;
     }
     if (s->from.first < s->wanted.first)
-        take_states(part, &s->box, slot, (struct range){s->from.first, s->wanted.first}, rows,
-                    s->box.lines);
-    shape_states(part, &s->box, slot, s->wanted.end - s->from.first);
+        state_operands_select(part, &s->box, slot, (struct range){s->from.first, s->wanted.first},
+                              rows, s->box.lines);
+    states_shape_set(part, &s->box, slot, s->wanted.end - s->from.first);
     if (inputs > INITIAL)
-        take_states(
+        state_operands_select(
             part, &s->box, INITIAL,
             covering_range(s->wanted.first, range_size(s->wanted), gm_delta_chunk_count(s->box.z)),
             rows, s->box.lines);
 }
 
-static void scan_part(struct gm_part *part)
+static void scan_part_describe(struct gm_part *part)
 {
     if ((part->node->commit >> checkpoint_output(part) & 1) == 0) {
         gm_part_whole(part);
@@ -339,25 +344,25 @@ static void scan_part(struct gm_part *part)
     const struct box *box = &s.box;
     cropped_tensors_init(part, box, scan_compute);
     if (!is_forward(part) || part->output == O_OUTPUT)
-        take_heads(part, box, Q, key_heads_of(box), box->z.key_dim);
-    take_heads(part, box, K, key_heads_of(box), box->z.key_dim);
+        head_operands_select(part, box, Q, key_heads_of(box), box->z.key_dim);
+    head_operands_select(part, box, K, key_heads_of(box), box->z.key_dim);
     operand_columns_select(part, box, V, box->heads, box->z.value_dim, box->lines);
-    take_gates(part, box);
+    gate_operands_select(part, box);
     if (is_forward(part))
         gm_part_take_flat(part, OFFSETS, box->rows.first, range_size(box->rows));
-    scan_take_states(part, &s);
+    scan_state_operands_select(part, &s);
     part->flops = 7 * range_size(box->rows) * range_size(box->heads) * range_size(box->lines) *
                   box->z.key_dim;
 }
 
 void gm_part_delta_rule(struct gm_part *part)
 {
-    scan_part(part);
+    scan_part_describe(part);
 }
 
 void gm_part_delta_rule_grad_v(struct gm_part *part)
 {
-    scan_part(part);
+    scan_part_describe(part);
 }
 
 /* ---- the gradients of q and k, by rows of the state, over all heads that share a key ---- */
@@ -380,8 +385,10 @@ static void qk_compute(const struct gm_part *part, void *const *slots, void *out
             for (uint64_t i = box.lines.first; i < box.lines.end; i++)
                 gm_delta_row_grad_qk(
                     box.z, cropped_span(&box, c, h), i, slots[Q], slots[K], slots[V], slots[GATES],
-                    slots[DO], slots[DV], state_of(&box, slots[STATES], c - box.chunks.first, h),
-                    state_of(&box, slots[DSTATES], gm_delta_chunk_reversed(box.z, c) - back, h),
+                    slots[DO], slots[DV],
+                    head_state_pointer(&box, slots[STATES], c - box.chunks.first, h),
+                    head_state_pointer(&box, slots[DSTATES],
+                                       gm_delta_chunk_reversed(box.z, c) - back, h),
                     slots[GRAD], slots[GRAD + 1]);
         }
     }
@@ -394,25 +401,25 @@ void gm_part_delta_rule_grad_qk(struct gm_part *part)
     const struct range cols = {0, box.z.value_dim};
     cropped_tensors_init(part, &box, qk_compute);
     operand_columns_select(part, &box, K, key_heads_of(&box), box.z.key_dim, box.lines);
-    take_heads(part, &box, V, box.heads, box.z.value_dim);
-    take_heads(part, &box, DO, box.heads, box.z.value_dim);
-    take_gates(part, &box);
-    take_states(part, &box, STATES, box.chunks, box.lines, cols);
-    shape_states(part, &box, DSTATES, range_size(backward_checkpoint_range(&box)));
+    head_operands_select(part, &box, V, box.heads, box.z.value_dim);
+    head_operands_select(part, &box, DO, box.heads, box.z.value_dim);
+    gate_operands_select(part, &box);
+    state_operands_select(part, &box, STATES, box.chunks, box.lines, cols);
+    states_shape_set(part, &box, DSTATES, range_size(backward_checkpoint_range(&box)));
     part->flops =
         14 * range_size(box.rows) * range_size(box.heads) * range_size(box.lines) * box.z.value_dim;
     if (part->output == 0)
         return;
     operand_columns_select(part, &box, Q, key_heads_of(&box), box.z.key_dim, box.lines);
-    take_heads(part, &box, DV, box.heads, box.z.value_dim);
-    take_states(part, &box, DSTATES, backward_checkpoint_range(&box), box.lines, cols);
+    head_operands_select(part, &box, DV, box.heads, box.z.value_dim);
+    state_operands_select(part, &box, DSTATES, backward_checkpoint_range(&box), box.lines, cols);
 }
 
 /* ---- the gradient of the gates ---- */
 
 /* The gradient of the gates is stored as one column. Returns the wanted region of it in the
    coordinates of the gates matrix. */
-static struct gm_region gates_wanted(const struct gm_part *part)
+static struct gm_region wanted_gates_region(const struct gm_part *part)
 {
     const struct gm_region *w = &part->wanted;
     const uint64_t cols = gm_tensor_cols(part->inputs[GATES]);
@@ -424,7 +431,7 @@ static struct gm_region gates_wanted(const struct gm_part *part)
 
 static struct box gates_box(const struct gm_part *part)
 {
-    const struct gm_region wanted = gates_wanted(part);
+    const struct gm_region wanted = wanted_gates_region(part);
     struct box box = box_of_tokens(part, &wanted, 1);
     const uint64_t heads = box.z.heads;
     if (box.heads.first >= heads)
@@ -434,16 +441,16 @@ static struct box gates_box(const struct gm_part *part)
     return box;
 }
 
-static bool wants_decays(const struct gm_part *part)
+static bool needs_decay_gradients(const struct gm_part *part)
 {
-    return gates_wanted(part).col_first < part->node->attrs[0];
+    return wanted_gates_region(part).col_first < part->node->attrs[0];
 }
 
 static void decays_compute(void *const *slots, const struct box *box, uint64_t chunk, uint64_t head)
 {
     const struct gm_delta_span span = cropped_span(box, chunk, head);
-    const float *state = state_of(box, slots[STATES], chunk - box->chunks.first, head);
-    const float *dstate = state_of(
+    const float *state = head_state_pointer(box, slots[STATES], chunk - box->chunks.first, head);
+    const float *dstate = head_state_pointer(
         box, slots[DSTATES],
         gm_delta_chunk_reversed(box->z, chunk) - backward_checkpoint_range(box).first, head);
     float terms[GM_DELTA_CHUNK * GM_DELTA_TERMS] = {0};
@@ -459,7 +466,7 @@ static void gates_compute(const struct gm_part *part, void *const *slots, void *
     const struct box box = gates_box(part);
     for (uint64_t c = box.chunks.first; c < box.chunks.end; c++) {
         for (uint64_t h = box.heads.first; h < box.heads.end; h++) {
-            if (wants_decays(part))
+            if (needs_decay_gradients(part))
                 decays_compute(slots, &box, c, h);
             gm_delta_beta_grads(box.z, cropped_span(&box, c, h), slots[V], slots[DV], slots[GRAD]);
         }
@@ -468,8 +475,8 @@ static void gates_compute(const struct gm_part *part, void *const *slots, void *
 }
 
 /* Selects only the tokens `rows` of a tensor as an operand, rather than all tokens of the box. */
-static void gates_take(struct gm_part *part, const struct box *box, uint32_t slot,
-                       struct range rows)
+static void token_rows_operand_select(struct gm_part *part, const struct box *box, uint32_t slot,
+                                      struct range rows)
 {
     const uint64_t dim = box->z.value_dim;
     const struct gm_region region = {rows.first, range_size(rows), box->heads.first * dim,
@@ -483,23 +490,23 @@ void gm_part_delta_rule_grad_gates(struct gm_part *part)
 {
     const struct box box = gates_box(part);
     const struct range rows = {0, box.z.key_dim}, cols = {0, box.z.value_dim};
-    const struct gm_region w = gates_wanted(part);
+    const struct gm_region w = wanted_gates_region(part);
     const struct range own = {w.row_first, w.row_first + w.row_count};
     const struct range writes = {box.rows.first, own.end}, reads = {own.first, box.rows.end};
-    const bool decays = wants_decays(part);
+    const bool decays = needs_decay_gradients(part);
     cropped_tensors_init(part, &box, gates_compute);
     part->shapes[GRAD] = part->shapes[GATES];
-    gates_take(part, &box, V, decays ? writes : own);
-    gates_take(part, &box, DV, decays ? reads : own);
+    token_rows_operand_select(part, &box, V, decays ? writes : own);
+    token_rows_operand_select(part, &box, DV, decays ? reads : own);
     part->flops = 2 * range_size(box.rows) * range_size(box.heads) * cols.end;
     if (!decays)
         return;
-    gates_take(part, &box, DO, reads);
-    take_heads(part, &box, Q, key_heads_of(&box), rows.end);
-    take_heads(part, &box, K, key_heads_of(&box), rows.end);
-    take_gates(part, &box);
-    take_states(part, &box, STATES, box.chunks, rows, cols);
-    take_states(part, &box, DSTATES, backward_checkpoint_range(&box), rows, cols);
+    token_rows_operand_select(part, &box, DO, reads);
+    head_operands_select(part, &box, Q, key_heads_of(&box), rows.end);
+    head_operands_select(part, &box, K, key_heads_of(&box), rows.end);
+    gate_operands_select(part, &box);
+    state_operands_select(part, &box, STATES, box.chunks, rows, cols);
+    state_operands_select(part, &box, DSTATES, backward_checkpoint_range(&box), rows, cols);
     part->flops += range_size(box.rows) * range_size(box.heads) *
                    (6 * rows.end * cols.end + 2 * (rows.end + cols.end) * GM_DELTA_CHUNK);
 }

@@ -4,7 +4,7 @@
 #include "proof/part/part.h"
 
 /* Selects `count` whole rows of input `slot` as an operand. */
-static void rows_take(struct gm_part *part, uint32_t slot, uint64_t first, uint64_t count)
+static void rows_operand_select(struct gm_part *part, uint32_t slot, uint64_t first, uint64_t count)
 {
     gm_part_take(part, slot, gm_part_rows(first, count, gm_tensor_cols(part->inputs[slot])));
 }
@@ -12,7 +12,7 @@ static void rows_take(struct gm_part *part, uint32_t slot, uint64_t first, uint6
 void gm_part_route(struct gm_part *part)
 {
     for (uint32_t slot = 0; slot < part->node->input_count; slot++)
-        rows_take(part, slot, part->wanted.row_first, part->wanted.row_count);
+        rows_operand_select(part, slot, part->wanted.row_first, part->wanted.row_count);
     part->at_col = part->wanted.col_first;
 }
 
@@ -43,8 +43,8 @@ void gm_part_expert_matmul(struct gm_part *part)
     const uint64_t each = gm_tensor_rows(part->inputs[A]) / gm_tensor_rows(index);
     const struct gm_region t = wanted_tokens_find(part, k);
     const bool by_rows = part->node->attrs[1] != 0;
-    rows_take(part, A, t.row_first * each, t.row_count * each);
-    rows_take(part, INDEX, t.row_first, t.row_count);
+    rows_operand_select(part, A, t.row_first * each, t.row_count * each);
+    rows_operand_select(part, INDEX, t.row_first, t.row_count);
     const struct gm_region columns =
         by_rows ? gm_region_whole(w) : gm_part_cols(w->dims[0], t.col_first, t.col_count);
     struct gm_part_operand *table = gm_part_operand(part, W, columns, 0, 0);
@@ -63,13 +63,13 @@ void gm_part_weighted_sum(struct gm_part *part)
     gm_part_take(
         part, 0,
         (struct gm_region){w->row_first * k, w->row_count * k, w->col_first, w->col_count});
-    rows_take(part, 1, w->row_first, w->row_count);
+    rows_operand_select(part, 1, w->row_first, w->row_count);
 }
 
 void gm_part_weighted_sum_grad_x(struct gm_part *part)
 {
     const struct gm_region t = wanted_tokens_find(part, gm_tensor_cols(part->inputs[0]));
-    rows_take(part, 0, t.row_first, t.row_count);
+    rows_operand_select(part, 0, t.row_first, t.row_count);
     gm_part_take(part, 1, t);
 }
 
@@ -77,7 +77,7 @@ void gm_part_weighted_sum_grad_w(struct gm_part *part)
 {
     const struct gm_region *w = &part->wanted;
     const uint64_t k = gm_tensor_cols(part->outputs);
-    rows_take(part, 0, w->row_first * k, w->row_count * k);
-    rows_take(part, 1, w->row_first, w->row_count);
+    rows_operand_select(part, 0, w->row_first * k, w->row_count * k);
+    rows_operand_select(part, 1, w->row_first, w->row_count);
     part->at_col = w->col_first;
 }

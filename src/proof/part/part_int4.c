@@ -27,7 +27,7 @@ static uint64_t band_rows(const struct gm_part *part)
 }
 
 /* Returns the flat index of the first wanted element in row `row` of the wanted region. */
-static uint64_t row_begin(const struct gm_part *part, uint64_t row)
+static uint64_t wanted_row_start_index(const struct gm_part *part, uint64_t row)
 {
     const struct gm_region *w = &part->wanted;
     return (w->row_first + row) * gm_tensor_cols(&part->outputs[0]) + w->col_first;
@@ -41,8 +41,8 @@ static void compute_unpack(const struct gm_part *part, void *const *slots, void 
     float *y = out;
     for (uint64_t row = 0; row < part->wanted.row_count; row++) {
         const uint32_t *words = (const uint32_t *)slots[0] + part->operands[row / rows].at_col;
-        const uint64_t band = row_begin(part, row - row % rows);
-        const uint64_t first = row_begin(part, row) - band + band % GM_INT4_GROUP;
+        const uint64_t band = wanted_row_start_index(part, row - row % rows);
+        const uint64_t first = wanted_row_start_index(part, row) - band + band % GM_INT4_GROUP;
         for (uint64_t col = 0; col < part->wanted.col_count; col++)
             *y++ = gm_int4_element_at(words, first + col);
     }
@@ -56,8 +56,10 @@ void gm_part_unpack_int4(struct gm_part *part)
     uint64_t taken = 0;
     for (uint64_t row = 0; row < w->row_count; row += rows) {
         const uint64_t last = (row + rows < w->row_count ? row + rows : w->row_count) - 1;
-        const uint64_t first = row_begin(part, row) / GM_INT4_GROUP * GM_INT4_GROUP_WORDS;
-        const uint64_t count = gm_int4_words(row_begin(part, last) + w->col_count) - first;
+        const uint64_t first =
+            wanted_row_start_index(part, row) / GM_INT4_GROUP * GM_INT4_GROUP_WORDS;
+        const uint64_t count =
+            gm_int4_words(wanted_row_start_index(part, last) + w->col_count) - first;
         gm_part_operand(part, 0, gm_part_cols(1, part->node->attrs[START] + first, count), 0,
                         taken);
         taken += count;

@@ -54,7 +54,7 @@ static uint64_t x_index(const struct axes *axes, const uint64_t at[AXES])
 /* ---- covering the wanted region ---- */
 
 /* Returns the largest box at the start of y's elements [*first, end), and moves *first past it. */
-static struct box box_cut(const struct axes *axes, uint64_t *first, uint64_t end)
+static struct box next_box_split_off(const struct axes *axes, uint64_t *first, uint64_t end)
 {
     uint32_t outer = 0;
     while (*first % axes->y_stride[outer] != 0 || end - *first < axes->y_stride[outer])
@@ -73,7 +73,8 @@ static struct box box_cut(const struct axes *axes, uint64_t *first, uint64_t end
 
 /* Shrinks the box to the wanted columns of y, along the axes whose coordinates repeat in every row.
    Returns false if the box becomes empty. */
-static bool box_narrow(const struct gm_part *part, const struct axes *axes, struct box *box)
+static bool box_clip_to_wanted_columns(const struct gm_part *part, const struct axes *axes,
+                                       struct box *box)
 {
     const uint64_t left = part->wanted.col_first, right = left + part->wanted.col_count - 1;
     for (uint32_t axis = 0; axis < AXES; axis++) {
@@ -187,8 +188,8 @@ void gm_part_permute(struct gm_part *part)
     const uint64_t end = first + (w->row_count - 1) * cols + w->col_count;
     part->small.input_count = 0;
     while (first < end) {
-        struct box box = box_cut(&axes, &first, end);
-        if (box_narrow(part, &axes, &box))
+        struct box box = next_box_split_off(&axes, &first, end);
+        if (box_clip_to_wanted_columns(part, &axes, &box))
             box_operands_add(part, &axes, box);
     }
     part->compute = permuted_region_compute;

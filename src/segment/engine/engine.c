@@ -153,7 +153,7 @@ static bool is_scalar_output(const struct gm_program *program, uint32_t output)
 
 /* Returns whether the segment's steps and state fit the recipe. A DiLoCo segment must start at the
    beginning of one replica or evaluation, and stay within it. */
-static bool steps_fit(const struct gm_engine_config *config)
+static bool segment_fits_recipe(const struct gm_engine_config *config)
 {
     const struct gm_recipe *recipe = config->recipe;
     const struct gm_segment *segment = config->segment;
@@ -171,7 +171,7 @@ static bool steps_fit(const struct gm_engine_config *config)
 static bool config_fits(const struct gm_engine_config *config)
 {
     const struct gm_recipe *recipe = config->recipe;
-    return gm_segment_suits(recipe) && steps_fit(config) &&
+    return gm_segment_suits(recipe) && segment_fits_recipe(config) &&
            is_scalar_output(config->programs->update, recipe->state_count + GM_UPDATE_MEAN_LOSS) &&
            (recipe->fed || (is_scalar_output(config->programs->evaluate, GM_OUTPUT_LOSS) &&
                             is_scalar_output(config->programs->evaluate, GM_OUTPUT_COUNT)));
@@ -268,7 +268,7 @@ void gm_engine_free(struct gm_engine *engine)
     gm_mem_free(engine);
 }
 
-const struct gm_segment_head *gm_engine_head(const struct gm_engine *engine)
+const struct gm_segment_head *gm_engine_segment_head(const struct gm_engine *engine)
 {
     return &engine->head;
 }
@@ -278,15 +278,15 @@ uint32_t gm_engine_root_count(const struct gm_engine *engine)
     return engine->root_count;
 }
 
-const struct gm_hash *gm_engine_state(const struct gm_engine *engine)
+const struct gm_hash *gm_engine_state_roots(const struct gm_engine *engine)
 {
     return engine->state;
 }
 
 /* ---- steps ---- */
 
-enum gm_status gm_engine_feed(struct gm_engine *engine, const struct gm_step_input *input,
-                              struct gm_error *err)
+enum gm_status gm_engine_step_input_set(struct gm_engine *engine, const struct gm_step_input *input,
+                                        struct gm_error *err)
 {
     GM_TRY(gm_feed_check(engine->config.recipe, &input->feed, err));
     engine->input = *input;
@@ -335,7 +335,7 @@ static bool can_be_queried(const struct gm_engine *engine)
    older copy. Rerunning earlier steps does not work with injected faults, which would not repeat,
    in a DiLoCo replica, which would need the round's weights, or in a fed job, which would need
    their data. */
-static bool copy_is_due(const struct gm_engine *engine)
+static bool state_copy_is_due(const struct gm_engine *engine)
 {
     const struct gm_engine_config *config = &engine->config;
     const uint32_t count = engine->head.count;
@@ -352,7 +352,7 @@ static bool copy_is_due(const struct gm_engine *engine)
 static enum gm_status input_state_retain(struct gm_engine *engine, struct gm_held_step *step,
                                          struct gm_error *err)
 {
-    if (copy_is_due(engine)) {
+    if (state_copy_is_due(engine)) {
         GM_TRY(host_copy_ensure(engine, err));
         gm_state_copy_free(engine->newest);
         engine->newest = gm_state_copy_ref(engine->copy);
@@ -386,7 +386,7 @@ static enum gm_status step_compute(struct gm_engine *engine, struct gm_held_step
     if (can_be_queried(engine))
         gm_executor_meanwhile(executor, (struct gm_device_task){input_retain_callback, &holding});
     const uint64_t begin_ns = gm_clock_monotonic_ns();
-    const enum gm_status status = gm_engine_step_fill(engine, step, result, err);
+    const enum gm_status status = gm_engine_step_run_and_record(engine, step, result, err);
     engine->step_ms = (double)(gm_clock_monotonic_ns() - begin_ns) / 1e6;
     gm_executor_meanwhile(executor, (struct gm_device_task){NULL, NULL});
     if (status != GM_OK || holding.status == GM_OK)
@@ -406,8 +406,8 @@ static void state_advance(struct gm_engine *engine, struct gm_task_result *updat
 
 /* Ends a DiLoCo replica. The outputs of its PACK task are copied to host memory, and replace the
    state. */
-static enum gm_status replica_end(struct gm_engine *engine, struct gm_task_result *packed,
-                                  struct gm_error *err)
+static enum gm_status replica_result_store(struct gm_engine *engine, struct gm_task_result *packed,
+                                           struct gm_error *err)
 {
     const struct gm_engine_config *config = &engine->config;
     const struct gm_hash roots[GM_REPLICA_OUTPUTS] = {packed->outputs[0].root,
@@ -436,16 +436,16 @@ static enum gm_status step_run(struct gm_engine *engine, struct gm_held_step *st
     GM_TRY(state_upload_to_device(engine, err));
     GM_TRY(step_compute(engine, step, &result, err));
     if (gm_segment_step_ends_replica(recipe, step->manifest.step))
-        GM_TRY(replica_end(engine, &result, err));
+        GM_TRY(replica_result_store(engine, &result, err));
     else if (!gm_segment_step_trains(recipe, step->manifest.step))
         gm_task_result_drop(engine->config.executor, &result);
     else if (!step->skipped)
         state_advance(engine, &result);
-    engine->root_count = gm_manifest_roots_after(&step->manifest, engine->state);
-    step->commit = gm_manifest_commit(&step->manifest);
+    engine->root_count = gm_manifest_end_state_roots_copy(&step->manifest, engine->state);
+    step->commit = gm_manifest_commitment_make(&step->manifest);
     step->commit.attestations = step->attestations;
-    engine->head =
-        gm_segment_head_add(engine->config.segment, &engine->cost, &engine->head, &step->commit);
+    engine->head = gm_segment_head_after_step(engine->config.segment, &engine->cost, &engine->head,
+                                              &step->commit);
     return GM_OK;
 }
 
@@ -474,7 +474,7 @@ uint32_t gm_held_step_number(const struct gm_held_step *step)
     return step->manifest.step;
 }
 
-const struct gm_step_commit *gm_held_step_commit(const struct gm_held_step *step)
+const struct gm_step_commit *gm_held_step_commitment(const struct gm_held_step *step)
 {
     return &step->commit;
 }

@@ -61,11 +61,11 @@ enum gm_status gm_engine_new(const struct gm_engine_config *config, struct gm_st
 void gm_engine_free(struct gm_engine *engine); /* NULL is allowed */
 
 /* Returns the count, the hash chain and the state root of the steps run so far. */
-const struct gm_segment_head *gm_engine_head(const struct gm_engine *engine);
+const struct gm_segment_head *gm_engine_segment_head(const struct gm_engine *engine);
 /* These give the tensor roots that the current state root is made from. They are valid until the
    next step. */
 uint32_t gm_engine_root_count(const struct gm_engine *engine);
-const struct gm_hash *gm_engine_state(const struct gm_engine *engine);
+const struct gm_hash *gm_engine_state_roots(const struct gm_engine *engine);
 
 /* A held step is a finished step that is kept for audits. It has its commit and its attestations.
    If it can be queried, it also has its input state, or the state from a few steps earlier. */
@@ -73,8 +73,8 @@ struct gm_held_step;
 
 /* Supplies the buyer's data for the next step of a fed job. Returns GM_INVALID if the job allows no
    such step. */
-enum gm_status gm_engine_feed(struct gm_engine *engine, const struct gm_step_input *input,
-                              struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_engine_step_input_set(struct gm_engine *engine, const struct gm_step_input *input,
+                                        struct gm_error *err) GM_MUST_USE;
 /* Runs the next step. Returns GM_DIVERGED if a gradient, a reduction or the update holds NaN or
    infinity. In an evaluation, such a value is only reported as the loss, and a disputed step is
    traced whatever it holds. After any failure the head and the state are as before, unless the
@@ -83,7 +83,7 @@ enum gm_status gm_engine_step(struct gm_engine *engine, struct gm_held_step **ou
                               struct gm_error *err) GM_MUST_USE;
 
 uint32_t gm_held_step_number(const struct gm_held_step *step);
-const struct gm_step_commit *gm_held_step_commit(const struct gm_held_step *step);
+const struct gm_step_commit *gm_held_step_commitment(const struct gm_held_step *step);
 /* Returns the signed attestation of a task, given its index as in gm_segment_task. */
 struct gm_bytes gm_held_step_attestation(const struct gm_held_step *step, uint32_t task);
 uint64_t gm_held_step_size_bytes(const struct gm_held_step *step); /* in host memory */

@@ -27,7 +27,8 @@ static enum gm_status device_fault_report(struct rerun *r, const char *text, str
     return gm_error_set(err, GM_UNTRUSTED, "this device gave a wrong result: %s", text);
 }
 
-static enum gm_status values_tap(void *ctx, const struct gm_tap *tap, struct gm_error *err)
+static enum gm_status executor_values_stream(void *ctx, const struct gm_tap *tap,
+                                             struct gm_error *err)
 {
     struct rerun *r = ctx;
     const enum gm_status status = gm_executor_tap(r->engine->config.executor, tap, err);
@@ -55,7 +56,8 @@ struct reply {
 /* Checks the answer as the broker will, and adds Merkle openings for what the check reads of inputs
    that the broker lacks. A device that gave wrong bits is caught here, which costs only the lease
    instead of getting the key banned. */
-static enum gm_status self_check(struct rerun *r, struct reply *reply, struct gm_error *err)
+static enum gm_status audit_answer_self_check(struct rerun *r, struct reply *reply,
+                                              struct gm_error *err)
 {
     const struct gm_audit_case *audit = &reply->audit;
     const struct gm_audit_known all = {r->engine, blob_read};
@@ -95,7 +97,7 @@ static enum gm_status reply_fill(struct rerun *r, uint32_t index,
                                  const struct gm_task_result *result, struct reply *reply,
                                  struct gm_error *err)
 {
-    const struct gm_audit_values values = {r, values_tap};
+    const struct gm_audit_values values = {r, executor_values_stream};
     const struct gm_audit_known known = {r->engine, blob_read};
     const struct gm_task_id id = gm_segment_task(r->manifest.recipe, r->manifest.step, index);
     GM_TRY(gm_audit_case_check(&reply->audit, err));
@@ -104,13 +106,15 @@ static enum gm_status reply_fill(struct rerun *r, uint32_t index,
         return status == GM_LIMIT ? GM_OK : status;
     GM_TRY(gm_audit_answer_make(&reply->audit, result->records, result->record_count, &values,
                                 &known, &reply->answer, err));
-    GM_TRY(self_check(r, reply, err));
+    GM_TRY(audit_answer_self_check(r, reply, err));
     return answer_sign(&r->engine->config, reply, err);
 }
 
-static enum gm_status reply_put(struct rerun *r, const struct gm_query_challenge *asked,
-                                const struct gm_task *task, const struct gm_task_result *result,
-                                struct gm_error *err)
+static enum gm_status challenge_reply_encode(struct rerun *r,
+                                             const struct gm_query_challenge *asked,
+                                             const struct gm_task *task,
+                                             const struct gm_task_result *result,
+                                             struct gm_error *err)
 {
     struct gm_attestation attestation;
     struct gm_challenge_token challenge;
@@ -157,7 +161,7 @@ static enum gm_status chunk_hashes_put(struct rerun *r, struct gm_buf *out, stru
     const struct gm_query_place *place = &r->query->place;
     const struct gm_program *program = gm_manifest_program(&r->manifest, place->task);
     const struct gm_audit_value at = {0, program->nodes[place->node].output_first + place->output};
-    const struct gm_audit_values values = {r, values_tap};
+    const struct gm_audit_values values = {r, executor_values_stream};
     const uint64_t chunks = gm_audit_layout(&program->values[at.value]).tile_count;
     const uint64_t count = chunks == 1 ? 0 : chunks;
     uint8_t *cvs = gm_mem_new(count, GM_HASH_SIZE);
@@ -191,13 +195,13 @@ static enum gm_status task_visit(void *ctx, uint32_t index, const struct gm_task
                                  const struct gm_task_result *result, struct gm_error *err)
 {
     struct rerun *r = ctx;
-    if (!gm_hash_equal(&result->trace_root, gm_manifest_trace(&r->manifest, index)) &&
+    if (!gm_hash_equal(&result->trace_root, gm_manifest_task_trace_root(&r->manifest, index)) &&
         r->engine->config.lie == GM_LIE_NONE)
         return device_fault_report(r, "two runs of one step differ", err);
     if (!gm_query_asks_about_task(r->query, index))
         return GM_OK;
     if (r->query->challenge_count > 0)
-        return reply_put(r, challenge_find(r->query, index), task, result, err);
+        return challenge_reply_encode(r, challenge_find(r->query, index), task, result, err);
     GM_TRY(tensor_roots_put(result, &r->parts[index], err));
     return r->query->kind == GM_QUERY_CHUNKS ? chunk_hashes_put(r, &r->parts[index], err) : GM_OK;
 }
@@ -220,7 +224,7 @@ static enum gm_status state_catch_up(struct rerun *r, struct gm_hash *roots, str
     for (pass.step = r->manifest.step - r->step->input_age; pass.step < r->manifest.step;
          pass.step++) {
         struct gm_task_result update;
-        GM_TRY(gm_engine_pass_run(&pass, &update, err));
+        GM_TRY(gm_engine_step_tasks_run(&pass, &update, err));
         gm_engine_state_unpin(r->engine, roots, r->engine->count);
         gm_engine_outputs_keep(r->engine, &update, r->engine->count, roots);
     }
@@ -260,7 +264,7 @@ static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
     /* Keeping intermediate tensors on the device, if there is room for them, saves a third run. */
     gm_executor_set_keeping(executor, gm_executor_plans_cheaply(executor));
     if (status == GM_OK)
-        status = gm_engine_pass_run(&pass, &update, err);
+        status = gm_engine_step_tasks_run(&pass, &update, err);
     gm_executor_set_keeping(executor, false);
     if (status == GM_OK)
         gm_task_result_drop(executor, &update);

@@ -13,8 +13,8 @@ static uint32_t *output_at(const struct gm_recipe *recipe, uint8_t *blob, uint32
     return (uint32_t *)(void *)(blob + gm_feed_output_at(recipe, task, output));
 }
 
-enum gm_status gm_engine_answers_begin(struct gm_engine *engine, struct gm_held_step *step,
-                                       struct gm_error *err)
+enum gm_status gm_engine_answer_buffers_init(struct gm_engine *engine, struct gm_held_step *step,
+                                             struct gm_error *err)
 {
     const struct gm_task_source *source = gm_executor_source(engine->config.executor);
     const uint64_t size_bytes = gm_feed_answers_bytes(&step->recipe);
@@ -60,7 +60,8 @@ static uint32_t *tokens_at(const struct decoding *d, uint32_t row)
 
 /* Copies a decoded answer into its row. The answer's number gives the row, since a step's prompts
    are numbered consecutively. */
-static enum gm_status answer_place(void *ctx, const struct gm_answer *answer, struct gm_error *err)
+static enum gm_status answer_copy_to_row(void *ctx, const struct gm_answer *answer,
+                                         struct gm_error *err)
 {
     const struct decoding *d = ctx;
     const uint32_t row = answer->number - d->prompts[GM_PROMPT_NUMBER];
@@ -97,11 +98,12 @@ static enum gm_status requests_make(struct decoding *d, struct gm_error *err)
 }
 
 /* For fault injection, this changes the last token of the first answer. */
-static void token_alter(const struct decoding *d)
+static void token_fault_inject(const struct decoding *d)
 {
     const struct gm_decode_request *request = d->requests;
     uint32_t *tokens = tokens_at(d, request->first_number - d->prompts[GM_PROMPT_NUMBER]);
-    const struct gm_answer answer = gm_prompt_row_answer(request, 0, d->limits.vocab, tokens);
+    const struct gm_answer answer =
+        gm_prompt_row_answer_extract(request, 0, d->limits.vocab, tokens);
     uint32_t *last = tokens + request->count - 2 + answer.count;
     *last = (*last + 1) % d->limits.vocab;
 }
@@ -116,7 +118,7 @@ static enum gm_status answers_decode(struct gm_engine *engine, const struct gm_s
                                          .seed = attrs[0],
                                          .temperature = gm_attr_to_f32(attrs[1]),
                                          .stop = config->stop,
-                                         .answered = answer_place,
+                                         .answered = answer_copy_to_row,
                                          .ctx = d,
                                          .kept = &engine->decoder};
     if (d->request_count == 0)
@@ -124,7 +126,7 @@ static enum gm_status answers_decode(struct gm_engine *engine, const struct gm_s
     GM_TRY(
         gm_data_parallel_decode(config->group, step, decoding, d->requests, d->request_count, err));
     if (config->lie == GM_LIE_TOKEN)
-        token_alter(d);
+        token_fault_inject(d);
     return GM_OK;
 }
 
@@ -140,8 +142,8 @@ static enum gm_status answers_decode_and_count(struct gm_engine *engine, const s
     if (engine->config.segment->purpose == GM_SEGMENT_TRAIN)
         GM_TRY(answers_decode(engine, step, d, err));
     if (d->step->lengths != NULL)
-        gm_lengths_count(step->recipe, (const uint8_t *)d->prompts, d->step->given,
-                         d->step->lengths);
+        gm_lengths_compute_from_answers(step->recipe, (const uint8_t *)d->prompts, d->step->given,
+                                        d->step->lengths);
     return GM_OK;
 }
 
@@ -172,23 +174,26 @@ static enum gm_status answers_prepare(const struct gm_engine_pass *pass, const s
 
 /* Widens the rows of a task's output in place. The tensor has only as many positions as the task's
    length class, but its place in the blob, at whose start it lies, has rows of full length. */
-static void rows_spread(const struct gm_recipe *recipe, uint32_t task, uint32_t output,
-                        uint32_t *words)
+static void output_rows_pad_in_place(const struct gm_recipe *recipe, uint32_t task, uint32_t output,
+                                     uint32_t *words)
 {
-    const size_t seq = recipe->tokens_per_sample, positions = gm_lengths_positions(recipe, task);
+    const size_t seq = recipe->tokens_per_sample,
+                 positions = gm_lengths_task_seq_length(recipe, task);
     for (size_t row = recipe->evaluate[0].count; row-- > 0;) {
         memmove(words + row * seq, words + row * positions, positions * sizeof *words);
-        memset(words + row * seq + positions, gm_feed_output_fill(output),
+        memset(words + row * seq + positions, gm_feed_output_padding_byte(output),
                (seq - positions) * sizeof *words);
     }
 }
 
-static enum gm_status answers_put(const struct gm_engine_pass *pass, const struct gm_step *step,
-                                  uint32_t task, const struct gm_tensor_desc *desc,
-                                  struct gm_hash *root, struct gm_error *err)
+static enum gm_status answers_load_into_executor(const struct gm_engine_pass *pass,
+                                                 const struct gm_step *step, uint32_t task,
+                                                 const struct gm_tensor_desc *desc,
+                                                 struct gm_hash *root, struct gm_error *err)
 {
     const struct gm_recipe *recipe = pass->recipe;
-    const size_t seq = recipe->tokens_per_sample, positions = gm_lengths_positions(recipe, task);
+    const size_t seq = recipe->tokens_per_sample,
+                 positions = gm_lengths_task_seq_length(recipe, task);
     const uint32_t *given = output_at(recipe, pass->held->given, task, GM_ROLLOUT_CHOSEN);
     uint32_t *words = gm_mem_new(gm_tensor_count(desc), sizeof *words);
     if (words == NULL)
@@ -201,9 +206,11 @@ static enum gm_status answers_put(const struct gm_engine_pass *pass, const struc
     return status;
 }
 
-static enum gm_status outputs_keep(const struct gm_engine_pass *pass, uint32_t index,
-                                   const struct gm_task_result *result, const struct gm_hash *given,
-                                   struct gm_error *err)
+static enum gm_status rollout_outputs_check_and_save(const struct gm_engine_pass *pass,
+                                                     uint32_t index,
+                                                     const struct gm_task_result *result,
+                                                     const struct gm_hash *given,
+                                                     struct gm_error *err)
 {
     const struct gm_engine_config *config = &pass->engine->config;
     if (config->segment->purpose != GM_SEGMENT_TRAIN)
@@ -217,7 +224,7 @@ static enum gm_status outputs_keep(const struct gm_engine_pass *pass, uint32_t i
         uint32_t *words = output_at(pass->recipe, pass->held->answers, index, j);
         GM_TRY(gm_executor_get(config->executor, &result->outputs[j].root, &result->outputs[j].desc,
                                words, err));
-        rows_spread(pass->recipe, index, j, words);
+        output_rows_pad_in_place(pass->recipe, index, j, words);
     }
     return GM_OK;
 }
@@ -231,7 +238,7 @@ static enum gm_status rollout_run(const struct gm_engine_pass *pass, const struc
     const struct gm_tensor_desc *desc =
         &gm_graph_program(step->recipe, step->programs, id)->inputs[0].desc;
     struct gm_task_result result;
-    GM_TRY(answers_put(pass, step, id.index, desc, tensors, err));
+    GM_TRY(answers_load_into_executor(pass, step, id.index, desc, tensors, err));
     if (gm_executor_hold(step->executor, tensors, desc) != GM_OK)
         return gm_error_no_memory_for(err, "a segment");
     enum gm_status status =
@@ -239,7 +246,7 @@ static enum gm_status rollout_run(const struct gm_engine_pass *pass, const struc
     gm_executor_release(step->executor, tensors, desc);
     GM_TRY(status);
     if (pass->query == NULL)
-        status = outputs_keep(pass, id.index, &result, tensors, err);
+        status = rollout_outputs_check_and_save(pass, id.index, &result, tensors, err);
     gm_task_result_drop(step->executor, &result);
     return status;
 }

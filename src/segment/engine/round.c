@@ -85,8 +85,8 @@ static enum gm_status round_weights_load(struct gm_engine *engine, struct gm_rou
 
 /* Caches the round's weights, which are already on the device, and adds a zeroed optimizer state if
    the segment trains. */
-static enum gm_status run_begin(struct gm_engine *engine, struct gm_task_id task,
-                                struct gm_error *err)
+static enum gm_status round_start_state_prepare(struct gm_engine *engine, struct gm_task_id task,
+                                                struct gm_error *err)
 {
     const struct gm_engine_config *config = &engine->config;
     const uint32_t params = config->recipe->param_count;
@@ -120,7 +120,7 @@ enum gm_status gm_engine_round_begin(struct gm_engine *engine, struct gm_error *
     enum gm_status status = round_weights_load(engine, base, task.step, err);
     gm_state_copy_free(base.copy);
     GM_TRY(status);
-    status = run_begin(engine, task, err);
+    status = round_start_state_prepare(engine, task, err);
     engine->on_device = status == GM_OK;
     if (status != GM_OK)
         gm_engine_state_unpin(engine, engine->state, config->recipe->param_count);

@@ -104,8 +104,8 @@ struct gm_engine_pass;
 
 /* Allocates the buffers for a new step's sampled answers, and fetches the first run's answers if
    this run checks them. */
-enum gm_status gm_engine_answers_begin(struct gm_engine *engine, struct gm_held_step *step,
-                                       struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_engine_answer_buffers_init(struct gm_engine *engine, struct gm_held_step *step,
+                                             struct gm_error *err) GM_MUST_USE;
 /* Runs the rollout tasks of a pass, with the parameters in `step`. A new step decodes the answers
    first. */
 enum gm_status gm_engine_rollouts_run(const struct gm_engine_pass *pass, const struct gm_step *step,
@@ -142,10 +142,12 @@ struct gm_engine_pass {
 bool gm_query_asks_about_task(const struct gm_query *query, uint32_t task);
 /* Runs the pass. On success the caller drops `update`, which is the result of the update, of PACK
    or of the task `alone`, or is empty. */
-enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_task_result *update,
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_engine_step_tasks_run(const struct gm_engine_pass *pass,
+                                        struct gm_task_result *update,
+                                        struct gm_error *err) GM_MUST_USE;
 /* Fills in a new step by running it, or under fault injection by making it up. */
-enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step *step,
-                                   struct gm_task_result *update, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_engine_step_run_and_record(struct gm_engine *engine, struct gm_held_step *step,
+                                             struct gm_task_result *update,
+                                             struct gm_error *err) GM_MUST_USE;
 
 #endif

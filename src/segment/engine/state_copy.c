@@ -33,8 +33,8 @@ struct gm_state_copy {
 
 /* ---- the pool ---- */
 
-static enum gm_status tensors_place(struct gm_state_pool *pool, const struct gm_program *update,
-                                    struct gm_error *err)
+static enum gm_status tensor_offsets_assign(struct gm_state_pool *pool,
+                                            const struct gm_program *update, struct gm_error *err)
 {
     for (uint32_t i = 0; i < pool->count; i++) {
         struct tensor *tensor = &pool->tensors[i];
@@ -56,7 +56,7 @@ enum gm_status gm_state_pool_new(const struct gm_program *update, uint32_t count
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     pool->users = 1;
     pool->count = count;
-    const enum gm_status status = tensors_place(pool, update, err);
+    const enum gm_status status = tensor_offsets_assign(pool, update, err);
     if (status != GM_OK) {
         gm_mem_free(pool);
         return status;
@@ -115,7 +115,7 @@ static struct gm_state_copy *copy_new(struct gm_state_pool *pool)
 }
 
 /* Returns a spare or new copy, or NULL if memory runs out. */
-static struct gm_state_copy *copy_take(struct gm_state_pool *pool)
+static struct gm_state_copy *copy_reuse_or_allocate(struct gm_state_pool *pool)
 {
     (void)pthread_mutex_lock(&pool->lock);
     struct gm_state_copy *copy = pool->spare;
@@ -132,7 +132,7 @@ enum gm_status gm_state_pool_copy(struct gm_state_pool *pool, struct gm_executor
                                   const struct gm_hash *roots, struct gm_state_copy **out,
                                   struct gm_error *err)
 {
-    struct gm_state_copy *copy = copy_take(pool);
+    struct gm_state_copy *copy = copy_reuse_or_allocate(pool);
     if (copy == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough host memory for a copy of the state");
     atomic_store(&copy->references, 1);

@@ -34,7 +34,7 @@ static bool is_faulty_step(const struct gm_engine_pass *pass)
 
 /* If the injected fault is `lie` and this is the faulty step, this switches the step's executor to
    the fault `told`. */
-static void faults_set(const struct gm_step *step, enum gm_lie lie, enum gm_lie told)
+static void injected_fault_switch(const struct gm_step *step, enum gm_lie lie, enum gm_lie told)
 {
     const struct gm_engine_pass *pass = step->ctx;
     if (pass->engine->config.lie == lie && is_faulty_step(pass))
@@ -63,13 +63,13 @@ static enum gm_status shard_compute(const struct gm_step *step, uint32_t shard,
     GM_TRY(gm_engine_stop_check(pass->engine, err));
     if (config->lie == GM_LIE_CARD && step->executor != config->executor && is_faulty_step(pass))
         return gm_error_set(err, GM_UNAVAILABLE, "--lie card makes this device fail");
-    faults_set(step, GM_LIE_GRADIENT, shard == 0 ? GM_LIE_ELEMENT : GM_LIE_NONE);
+    injected_fault_switch(step, GM_LIE_GRADIENT, shard == 0 ? GM_LIE_ELEMENT : GM_LIE_NONE);
     if (forges)
         gm_lie_set(step->executor, GM_LIE_SCALED);
     const enum gm_status status = gm_step_gradient(step, shard, out, err);
     if (forges)
         gm_lie_set(step->executor, GM_LIE_NONE);
-    faults_set(step, GM_LIE_GRADIENT, GM_LIE_NONE);
+    injected_fault_switch(step, GM_LIE_GRADIENT, GM_LIE_NONE);
     return status;
 }
 
@@ -82,8 +82,8 @@ static enum gm_status shard_run(void *step, uint32_t shard, struct gm_task_resul
 /* Receives a shard's result from a group of devices, in the order of the shards, so that it is
    attested as on one device. Evidence is read from the main device's last run, so a shard that a
    query asks about is rerun there. */
-static enum gm_status shard_arrived(const struct gm_step *step, uint32_t shard,
-                                    struct gm_task_result *result, struct gm_error *err)
+static enum gm_status shard_result_handle(const struct gm_step *step, uint32_t shard,
+                                          struct gm_task_result *result, struct gm_error *err)
 {
     const struct gm_engine_pass *pass = step->ctx;
     const struct gm_task_id id = {GM_TASK_GRADIENT, step->number, 0, shard};
@@ -110,7 +110,7 @@ static enum gm_status shards_reduce(struct gm_step *step, struct gm_step_results
 {
     const struct gm_engine_pass *pass = step->ctx;
     const struct gm_engine_config *config = &pass->engine->config;
-    const struct gm_parallel_shards shards = {shard_compute, shard_arrived};
+    const struct gm_parallel_shards shards = {shard_compute, shard_result_handle};
     return gm_data_parallel_is_multi_device(config->group) &&
                    !gm_segment_step_is_disputed(config->segment, pass->step)
                ? gm_data_parallel_reduce(config->group, step, shards, out, err)
@@ -122,9 +122,9 @@ static enum gm_status update_run(struct gm_step *step, struct gm_task_result *ou
 {
     struct gm_step_results reduced;
     GM_TRY(shards_reduce(step, &reduced, err));
-    faults_set(step, GM_LIE_UPDATE, GM_LIE_SCALED);
+    injected_fault_switch(step, GM_LIE_UPDATE, GM_LIE_SCALED);
     const enum gm_status status = gm_step_update(step, &reduced, out, err);
-    faults_set(step, GM_LIE_UPDATE, GM_LIE_NONE);
+    injected_fault_switch(step, GM_LIE_UPDATE, GM_LIE_NONE);
     gm_step_results_drop(&reduced, step->executor);
     return status;
 }
@@ -146,8 +146,10 @@ static enum gm_status evaluation_run(const struct gm_engine_pass *pass, const st
     return GM_OK;
 }
 
-static enum gm_status evaluate_after(const struct gm_engine_pass *pass, const struct gm_step *step,
-                                     const struct gm_task_result *update, struct gm_error *err)
+static enum gm_status evaluation_run_after_update(const struct gm_engine_pass *pass,
+                                                  const struct gm_step *step,
+                                                  const struct gm_task_result *update,
+                                                  struct gm_error *err)
 {
     struct gm_hash *params = gm_mem_new(step->recipe->param_count, sizeof *params);
     if (params == NULL)
@@ -163,9 +165,9 @@ static enum gm_status evaluate_after(const struct gm_engine_pass *pass, const st
     return status;
 }
 
-static enum gm_status pack_run(struct gm_engine *engine, const struct gm_step *step,
-                               const struct gm_hash *inputs, struct gm_task_result *out,
-                               struct gm_error *err)
+static enum gm_status diloco_pack_task_run(struct gm_engine *engine, const struct gm_step *step,
+                                           const struct gm_hash *inputs, struct gm_task_result *out,
+                                           struct gm_error *err)
 {
     const struct gm_recipe *recipe = step->recipe;
     const struct gm_hash *weights = step->state + recipe->state_count;
@@ -202,14 +204,14 @@ static enum gm_status replica_result_pack(struct gm_engine *engine, const struct
             (GM_DILOCO_COUNTERS + GM_UPDATE_FIGURES) * sizeof *update.outputs);
     update.output_count = params + GM_DILOCO_COUNTERS + GM_UPDATE_FIGURES;
     gm_executor_forget(step->executor);
-    const enum gm_status status = pack_run(engine, step, roots + count, result, err);
+    const enum gm_status status = diloco_pack_task_run(engine, step, roots + count, result, err);
     gm_task_result_drop(step->executor, &update);
     gm_mem_free(roots);
     return status;
 }
 
-enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_task_result *update,
-                                  struct gm_error *err)
+enum gm_status gm_engine_step_tasks_run(const struct gm_engine_pass *pass,
+                                        struct gm_task_result *update, struct gm_error *err)
 {
     const struct gm_engine_config *config = &pass->engine->config;
     struct gm_step step = {.recipe = pass->recipe,
@@ -234,7 +236,7 @@ enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_t
         return replica_result_pack(pass->engine, &step, update, err);
     const enum gm_status status =
         gm_graph_evaluates(step.recipe, step.number + 1) || step.recipe->fed
-            ? evaluate_after(pass, &step, update, err)
+            ? evaluation_run_after_update(pass, &step, update, err)
             : GM_OK;
     if (status != GM_OK)
         gm_task_result_drop(step.executor, update);
@@ -351,8 +353,8 @@ static bool is_skipped(const struct gm_engine *engine, uint32_t number)
     return (gm_diloco_run_at(&recipe->diloco, number).count - engine->head.count) % 2 == 0;
 }
 
-enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step *step,
-                                   struct gm_task_result *update, struct gm_error *err)
+enum gm_status gm_engine_step_run_and_record(struct gm_engine *engine, struct gm_held_step *step,
+                                             struct gm_task_result *update, struct gm_error *err)
 {
     const struct gm_recipe *recipe = &step->recipe;
     const uint32_t number = step->manifest.step;
@@ -370,6 +372,6 @@ enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step
         step_fake(engine, step);
         return GM_OK;
     }
-    GM_TRY(gm_engine_answers_begin(engine, step, err));
-    return gm_engine_pass_run(&pass, update, err);
+    GM_TRY(gm_engine_answer_buffers_init(engine, step, err));
+    return gm_engine_step_tasks_run(&pass, update, err);
 }

@@ -2,10 +2,10 @@
    functions. */
 #include "text/jinja/value.h"
 
-const struct builtin *gm_jj_builtin(const struct builtin *table, struct value name)
+const struct builtin *gm_jj_builtin_find(const struct builtin *table, struct value name)
 {
     for (; table->name; table++)
-        if (gm_jj_spells(name, table->name))
+        if (gm_jj_string_equals(name, table->name))
             return table;
     return NULL;
 }
@@ -177,16 +177,16 @@ static const char *const lacking[FUNCTION + 1] = {
     [FUNCTION] = "fromkeys",
 };
 
-const struct builtin *gm_jj_method(struct machine *m, struct value object, struct value name)
+const struct builtin *gm_jj_method_find(struct machine *m, struct value object, struct value name)
 {
     static const struct builtin *const tables[FUNCTION + 1] = {[STRING] = gm_jj_string_methods,
                                                                [LIST] = list_methods,
                                                                [DICT] = dict_methods,
                                                                [LOOP] = loop_methods};
     const struct builtin *method =
-        tables[object.kind] ? gm_jj_builtin(tables[object.kind], name) : NULL;
+        tables[object.kind] ? gm_jj_builtin_find(tables[object.kind], name) : NULL;
     if (!method && (object.kind == LIST || object.kind == TUPLE))
-        method = gm_jj_builtin(sequence_methods, name);
+        method = gm_jj_builtin_find(sequence_methods, name);
     if (method && object.markup)
         gm_jj_refuse(m, "the method %s of a safe string", method->name);
     const char *others = lacking[object.kind == BOOL ? INT : object.kind];
@@ -289,7 +289,7 @@ static struct value make_range(struct machine *m, const struct call *c)
     enum { MAX_RANGE = 100000 }; /* as in Jinja's sandbox */
     int64_t bounds[3] = {0, 0, 1};
     for (size_t i = 0; i < c->all.positional; i++) {
-        int64_t bound = gm_jj_integer(m, c->arg[i]);
+        int64_t bound = gm_jj_integer_require(m, c->arg[i]);
         if (bound > 1LL << 40 || bound < -(1LL << 40))
             gm_jj_refuse(m, "a range beyond 2**40");
         bounds[c->all.positional == 1 ? 1 : i] = bound;
@@ -313,14 +313,14 @@ void gm_jj_check_attribute(struct machine *m, struct value name)
 
 static struct value make_dict(struct machine *m, const struct call *c)
 {
-    struct value result = gm_jj_dict(m, c->variant, c->all.named);
+    struct value result = gm_jj_dict_new(m, c->variant, c->all.named);
     if (c->all.positional > 1)
         gm_jj_raise(m, "a dict takes at most 1 positional argument");
     if (c->all.positional == 1) {
         struct value from = gm_jj_defined_require(m, c->all.values[0]);
-        from = gm_jj_items(m, from.kind == DICT ? gm_jj_dict_view(m, from.dict, BOTH) : from);
+        from = gm_jj_to_list(m, from.kind == DICT ? gm_jj_dict_view(m, from.dict, BOTH) : from);
         for (size_t i = 0; i < from.size; i++) {
-            struct value pair = gm_jj_items(m, from.items[i]);
+            struct value pair = gm_jj_to_list(m, from.items[i]);
             if (pair.size != 2)
                 gm_jj_raise(m, "a dict is made of pairs");
             gm_jj_dict_set(m, result.dict, pair.items[0], pair.items[1]);
@@ -374,16 +374,16 @@ static struct value strftime_now(struct machine *m, const struct call *c)
                                             {"R", "00:00"},
                                             {"c", "Fri Jul 26 00:00:00 2024"},
                                             {"%", "%"}};
-    struct value format = gm_jj_string(m, c->arg[0]);
+    struct value format = gm_jj_string_require(m, c->arg[0]);
     size_t mark = gm_jj_stack_mark(m), count = sizeof fields / sizeof *fields;
     for (size_t at = 0; at < format.size; at++) {
         if (format.text[at] != '%') {
-            gm_jj_put(m, format.text + at, 1);
+            gm_jj_put_bytes(m, format.text + at, 1);
             continue;
         }
         size_t size = at + 2 < format.size && format.text[at + 1] == '-' ? 2 : at + 1 < format.size;
         size_t i = 0;
-        while (i < count && !gm_jj_spells(SPAN(format.text + at + 1, size), fields[i][0]))
+        while (i < count && !gm_jj_string_equals(SPAN(format.text + at + 1, size), fields[i][0]))
             i++;
         if (i == count)
             gm_jj_refuse(m, "the date format '%.*s'", SHOWN(format));

@@ -27,7 +27,7 @@ static const struct {
 
 /* ---- tokens ---- */
 
-static struct value advance(struct parser *p)
+static struct value consume_token(struct parser *p)
 {
     const struct token *token = p->token;
     p->m->line = token->line;
@@ -37,23 +37,24 @@ static struct value advance(struct parser *p)
 
 static bool is_word(const struct token *token, const char *word)
 {
-    return (token->kind == T_NAME || token->kind == T_SIGN) && gm_jj_spells(token->value, word);
+    return (token->kind == T_NAME || token->kind == T_SIGN) &&
+           gm_jj_string_equals(token->value, word);
 }
 
-bool gm_jj_sees(const struct parser *p, const char *word)
+bool gm_jj_next_token_is(const struct parser *p, const char *word)
 {
     return is_word(p->token, word);
 }
 
 bool gm_jj_accept(struct parser *p, const char *word)
 {
-    bool seen = gm_jj_sees(p, word);
+    bool seen = gm_jj_next_token_is(p, word);
     if (seen)
-        advance(p);
+        consume_token(p);
     return seen;
 }
 
-void gm_jj_unexpected(struct parser *p, const char *expected)
+void gm_jj_raise_unexpected(struct parser *p, const char *expected)
 {
     p->m->line = p->token->line;
     struct value found = gm_jj_str(p->m, p->token->value);
@@ -63,7 +64,7 @@ void gm_jj_unexpected(struct parser *p, const char *expected)
 void gm_jj_expect(struct parser *p, const char *word)
 {
     if (!gm_jj_accept(p, word))
-        gm_jj_unexpected(p, word);
+        gm_jj_raise_unexpected(p, word);
 }
 
 struct node *gm_jj_node_new(struct parser *p, enum node_kind kind, struct node *a, struct node *b)
@@ -81,8 +82,8 @@ static struct node *constant_node_make(struct parser *p, struct value value)
 struct node *gm_jj_parse_name(struct parser *p)
 {
     if (p->token->kind != T_NAME)
-        gm_jj_unexpected(p, "a name");
-    struct node *node = constant_node_make(p, advance(p));
+        gm_jj_raise_unexpected(p, "a name");
+    struct node *node = constant_node_make(p, consume_token(p));
     node->kind = N_NAME;
     return node;
 }
@@ -90,9 +91,9 @@ struct node *gm_jj_parse_name(struct parser *p)
 /* ---- operands ---- */
 
 /* Consumes a comma or the closing bracket `close`, and returns whether another item follows. */
-static bool has_item(struct parser *p, const struct node *first, const char *close)
+static bool advance_to_next_item(struct parser *p, const struct node *first, const char *close)
 {
-    if (first && !gm_jj_sees(p, close))
+    if (first && !gm_jj_next_token_is(p, close))
         gm_jj_expect(p, ",");
     return !gm_jj_accept(p, close);
 }
@@ -113,7 +114,7 @@ static struct node *sequence_node_make(struct parser *p, enum node_kind kind, st
 static struct node *parse_list_or_dict(struct parser *p, bool dict)
 {
     struct node *first = NULL, **last = &first;
-    while (has_item(p, first, dict ? "}" : "]")) {
+    while (advance_to_next_item(p, first, dict ? "}" : "]")) {
         *last = gm_jj_parse_expression(p);
         last = &(*last)->next;
         if (dict) {
@@ -139,21 +140,21 @@ static struct node *parse_primary(struct parser *p)
         return parse_list_or_dict(p, true);
     struct node *node;
     if (gm_jj_accept(p, "(")) {
-        node =
-            gm_jj_sees(p, ")") ? sequence_node_make(p, N_TUPLE, NULL) : gm_jj_parse_tuple(p, true);
+        node = gm_jj_next_token_is(p, ")") ? sequence_node_make(p, N_TUPLE, NULL)
+                                           : gm_jj_parse_tuple(p, true);
         gm_jj_expect(p, ")");
     } else if (p->token->kind == T_NAME) {
         node = gm_jj_parse_name(p);
         gm_jj_name_use_record(p, node, LOAD);
     } else if (p->token->kind == T_LITERAL) {
-        node = constant_node_make(p, advance(p));
+        node = constant_node_make(p, consume_token(p));
         while (node->value.kind == STRING && p->token->kind == T_LITERAL &&
                p->token->value.kind == STRING)
-            node->value = gm_jj_append(p->m, node->value, advance(p));
+            node->value = gm_jj_concatenate(p->m, node->value, consume_token(p));
         /* Renders share the constant, so none may extend it in place. */
         node->value.growable = false;
     } else {
-        gm_jj_unexpected(p, "an expression");
+        gm_jj_raise_unexpected(p, "an expression");
     }
     return node;
 }
@@ -163,10 +164,10 @@ static struct node *parse_arguments(struct parser *p)
 {
     struct node *first = NULL, **last = &first;
     bool named = false;
-    for (int count = 0; has_item(p, first, ")"); count++, last = &(*last)->next) {
+    for (int count = 0; advance_to_next_item(p, first, ")"); count++, last = &(*last)->next) {
         if (count == MAX_ARGUMENTS)
             gm_jj_fail(p->m, GM_LIMIT, "a call exceeds the limit of %d arguments", MAX_ARGUMENTS);
-        if (gm_jj_sees(p, "*"))
+        if (gm_jj_next_token_is(p, "*"))
             gm_jj_refuse(p->m, "unpacking arguments with *");
         if (gm_jj_accept(p, "**")) {
             *last = gm_jj_node_new(p, N_SPREAD, gm_jj_parse_expression(p), NULL);
@@ -177,11 +178,11 @@ static struct node *parse_arguments(struct parser *p)
         if (p->token->kind == T_NAME && is_word(p->token->next, "=")) {
             named = true;
             *last = gm_jj_parse_name(p);
-            advance(p);
+            consume_token(p);
             (*last)->kind = N_KEYWORD;
             (*last)->a = gm_jj_parse_expression(p);
         } else if (named) {
-            gm_jj_unexpected(p, "a named argument");
+            gm_jj_raise_unexpected(p, "a named argument");
         } else {
             *last = gm_jj_parse_expression(p);
         }
@@ -189,22 +190,25 @@ static struct node *parse_arguments(struct parser *p)
     return first;
 }
 
-static struct node *parse_bound(struct parser *p)
+static struct node *parse_slice_bound(struct parser *p)
 {
-    return gm_jj_sees(p, ":") || gm_jj_sees(p, "]") ? constant_node_make(p, NONE_VALUE)
-                                                    : gm_jj_parse_expression(p);
+    return gm_jj_next_token_is(p, ":") || gm_jj_next_token_is(p, "]")
+               ? constant_node_make(p, NONE_VALUE)
+               : gm_jj_parse_expression(p);
 }
 
 /* Parses a subscript or slice, after the opening "[". */
 static struct node *parse_subscript(struct parser *p, struct node *object)
 {
-    struct node *key = gm_jj_sees(p, ":") ? parse_bound(p) : gm_jj_parse_expression(p);
+    struct node *key =
+        gm_jj_next_token_is(p, ":") ? parse_slice_bound(p) : gm_jj_parse_expression(p);
     bool slice = gm_jj_accept(p, ":");
     if (slice) {
-        key->next = parse_bound(p);
-        key->next->next = gm_jj_accept(p, ":") ? parse_bound(p) : constant_node_make(p, NONE_VALUE);
+        key->next = parse_slice_bound(p);
+        key->next->next =
+            gm_jj_accept(p, ":") ? parse_slice_bound(p) : constant_node_make(p, NONE_VALUE);
     }
-    if (gm_jj_sees(p, ","))
+    if (gm_jj_next_token_is(p, ","))
         gm_jj_refuse(p->m, "a subscript with a comma");
     gm_jj_expect(p, "]");
     return gm_jj_node_new(p, slice ? N_SLICE : N_SUBSCRIPT, object, key);
@@ -221,7 +225,7 @@ static struct node *parse_postfix(struct parser *p, struct node *node)
         } else if (!gm_jj_accept(p, ".")) {
             return node;
         } else if (p->token->value.kind == INT) {
-            node = gm_jj_node_new(p, N_SUBSCRIPT, node, constant_node_make(p, advance(p)));
+            node = gm_jj_node_new(p, N_SUBSCRIPT, node, constant_node_make(p, consume_token(p)));
         } else {
             struct node *object = node;
             node = gm_jj_parse_name(p);
@@ -246,18 +250,18 @@ static struct node *parse_builtin(struct parser *p, const struct builtin *table,
     node->kind = N_BUILTIN;
     node->a = operand;
     while (gm_jj_accept(p, ".")) /* Jinja allows dots in these names */
-        node->value = gm_jj_append(p->m, gm_jj_append(p->m, node->value, TEXT(".")),
-                                   gm_jj_parse_name(p)->value);
-    node->builtin = gm_jj_builtin(table, node->value);
+        node->value = gm_jj_concatenate(p->m, gm_jj_concatenate(p->m, node->value, TEXT(".")),
+                                        gm_jj_parse_name(p)->value);
+    node->builtin = gm_jj_builtin_find(table, node->value);
     if (!node->builtin && !p->unknown)
         p->unknown = node;
-    bool operand_follows = p->token->kind == T_LITERAL || gm_jj_sees(p, "[") ||
-                           gm_jj_sees(p, "{") ||
-                           (p->token->kind == T_NAME && !gm_jj_sees(p, "else") &&
-                            !gm_jj_sees(p, "or") && !gm_jj_sees(p, "and"));
+    bool operand_follows = p->token->kind == T_LITERAL || gm_jj_next_token_is(p, "[") ||
+                           gm_jj_next_token_is(p, "{") ||
+                           (p->token->kind == T_NAME && !gm_jj_next_token_is(p, "else") &&
+                            !gm_jj_next_token_is(p, "or") && !gm_jj_next_token_is(p, "and"));
     if (gm_jj_accept(p, "("))
         node->b = parse_arguments(p);
-    else if (table == gm_jj_tests && gm_jj_sees(p, "is"))
+    else if (table == gm_jj_tests && gm_jj_next_token_is(p, "is"))
         gm_jj_raise(p->m, "tests cannot be chained with 'is'");
     else if (table == gm_jj_tests && operand_follows)
         node->b = parse_postfix(p, parse_primary(p));
@@ -291,11 +295,11 @@ static struct node *parse_filters(struct parser *p, struct node *node)
 static bool accept_operator(struct parser *p, enum precedence precedence, enum op *op)
 {
     for (*op = OP_EQUAL; *op <= OP_POWER; ++*op) {
-        if (operators[*op].precedence != precedence || !gm_jj_sees(p, operators[*op].sign))
+        if (operators[*op].precedence != precedence || !gm_jj_next_token_is(p, operators[*op].sign))
             continue;
         if (*op == OP_NOT_IN && !is_word(p->token->next, "in"))
             return false;
-        advance(p);
+        consume_token(p);
         return *op != OP_NOT_IN || gm_jj_accept(p, "in");
     }
     return false;
@@ -384,10 +388,11 @@ struct node *gm_jj_parse_expression(struct parser *p)
 struct node *gm_jj_parse_tuple(struct parser *p, bool with_choice)
 {
     struct node *first = with_choice ? gm_jj_parse_expression(p) : parse_or(p);
-    if (!gm_jj_sees(p, ","))
+    if (!gm_jj_next_token_is(p, ","))
         return first;
     for (struct node *last = first; gm_jj_accept(p, ","); last = last->next) {
-        if (gm_jj_sees(p, ")") || gm_jj_sees(p, "}}") || gm_jj_sees(p, "%}"))
+        if (gm_jj_next_token_is(p, ")") || gm_jj_next_token_is(p, "}}") ||
+            gm_jj_next_token_is(p, "%}"))
             break;
         last->next = with_choice ? gm_jj_parse_expression(p) : parse_or(p);
     }

@@ -7,7 +7,7 @@
 #include "text/jinja/value.h"
 #include "text/unicode.h"
 
-static struct value or_else(struct value argument, struct value fallback)
+static struct value argument_or_default(struct value argument, struct value fallback)
 {
     return argument.kind == MISSING ? fallback : argument;
 }
@@ -15,8 +15,9 @@ static struct value or_else(struct value argument, struct value fallback)
 static struct value default_filter(struct machine *m, const struct call *c)
 {
     (void)m;
-    bool lacking = c->self.kind == UNDEFINED || (gm_jj_truth(c->arg[1]) && !gm_jj_truth(c->self));
-    return lacking ? or_else(c->arg[0], TEXT("")) : c->self;
+    bool lacking =
+        c->self.kind == UNDEFINED || (gm_jj_is_truthy(c->arg[1]) && !gm_jj_is_truthy(c->self));
+    return lacking ? argument_or_default(c->arg[0], TEXT("")) : c->self;
 }
 
 /* ---- strings ---- */
@@ -64,17 +65,18 @@ static struct value format(struct machine *m, const struct call *c)
 
 static struct value indent(struct machine *m, const struct call *c)
 {
-    struct value margin = or_else(c->arg[0], INT_OF(4));
+    struct value margin = argument_or_default(c->arg[0], INT_OF(4));
     if (margin.kind != STRING)
         margin = gm_jj_operate(m, OP_MULTIPLY, TEXT(" "), margin);
     if (margin.markup)
         gm_jj_refuse(m, "indenting by a safe string");
-    struct value lines =
-        gm_jj_lines_split(m, gm_jj_append(m, gm_jj_string(m, c->self), TEXT("\n")), false);
+    struct value lines = gm_jj_lines_split(
+        m, gm_jj_concatenate(m, gm_jj_string_require(m, c->self), TEXT("\n")), false);
     size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < lines.size; i++) {
         gm_jj_puts(m, i > 0 ? "\n" : "");
-        if (i == 0 ? gm_jj_truth(c->arg[1]) : lines.items[i].size > 0 || gm_jj_truth(c->arg[2]))
+        if (i == 0 ? gm_jj_is_truthy(c->arg[1])
+                   : lines.items[i].size > 0 || gm_jj_is_truthy(c->arg[2]))
             gm_jj_print(m, margin);
         gm_jj_print(m, lines.items[i]);
     }
@@ -104,7 +106,7 @@ static struct value number_parse(struct machine *m, struct value string)
         gm_jj_refuse(m, "reading the number '%.*s'", SHOWN(string));
     if (string.size == 0)
         return NOTHING;
-    const char *text = gm_jj_append(m, string, SPAN("", 1)).text;
+    const char *text = gm_jj_concatenate(m, string, SPAN("", 1)).text;
     char *end;
     errno = 0;
     long long integer = strtoll(text, &end, 10);
@@ -123,7 +125,7 @@ static struct value to_number(struct machine *m, const struct call *c)
     if (v.kind == STRING)
         v = number_parse(m, v);
     if (!gm_jj_is_number(v))
-        return or_else(c->arg[0], c->variant == INT ? INT_OF(0) : FLOAT_OF(0));
+        return argument_or_default(c->arg[0], c->variant == INT ? INT_OF(0) : FLOAT_OF(0));
     if (c->variant == FLOAT)
         return v.kind == FLOAT ? v : FLOAT_OF((double)v.integer);
     if (v.kind == FLOAT && !(fabs(v.real) < 0x1p63))
@@ -135,17 +137,18 @@ static struct value absolute(struct machine *m, const struct call *c)
 {
     if (c->self.kind == FLOAT)
         return FLOAT_OF(fabs(c->self.real));
-    return gm_jj_integer(m, c->self) < 0 ? gm_jj_negate(m, c->self) : INT_OF(c->self.integer);
+    return gm_jj_integer_require(m, c->self) < 0 ? gm_jj_negate(m, c->self)
+                                                 : INT_OF(c->self.integer);
 }
 
 static struct value round_number(struct machine *m, const struct call *c)
 {
-    struct value precision = or_else(c->arg[0], INT_OF(0));
+    struct value precision = argument_or_default(c->arg[0], INT_OF(0));
     if (!gm_jj_is_integer(precision) || precision.integer < 0 || precision.integer > 30 ||
-        !gm_jj_equal(m, or_else(c->arg[1], TEXT("common")), TEXT("common")))
+        !gm_jj_equal(m, argument_or_default(c->arg[1], TEXT("common")), TEXT("common")))
         gm_jj_refuse(m, "the filter 'round' with this precision or method");
     if (c->self.kind != FLOAT)
-        return INT_OF(gm_jj_integer(m, c->self));
+        return INT_OF(gm_jj_integer_require(m, c->self));
     char text[400];
     gm_jj_steps_charge(m, 400);
     (void)snprintf(text, sizeof text, "%.*f", (int)precision.integer, c->self.real);
@@ -181,8 +184,8 @@ static struct value sort_key(struct machine *m, struct value item, struct value 
                              struct value case_sensitive)
 {
     item = attribute_path_follow(m, item, path, NOTHING);
-    return item.kind == STRING && !gm_jj_truth(case_sensitive) ? gm_jj_recase(m, item, LOWER)
-                                                               : item;
+    return item.kind == STRING && !gm_jj_is_truthy(case_sensitive) ? gm_jj_recase(m, item, LOWER)
+                                                                   : item;
 }
 
 static struct value length(struct machine *m, const struct call *c)
@@ -192,7 +195,7 @@ static struct value length(struct machine *m, const struct call *c)
 
 static struct value to_list(struct machine *m, const struct call *c)
 {
-    return gm_jj_items(m, c->self);
+    return gm_jj_to_list(m, c->self);
 }
 
 static struct value first_or_last(struct machine *m, const struct call *c)
@@ -210,23 +213,24 @@ static struct value first_or_last(struct machine *m, const struct call *c)
 
 static struct value reverse(struct machine *m, const struct call *c)
 {
-    struct value v = c->self.kind == STRING ? c->self : gm_jj_items(m, c->self);
+    struct value v = c->self.kind == STRING ? c->self : gm_jj_to_list(m, c->self);
     v = gm_jj_slice(m, v, (struct value[]){NOTHING, NOTHING, INT_OF(-1)});
-    return v.kind == STRING || c->self.kind == GENERATOR ? v : gm_jj_generator(m, v);
+    return v.kind == STRING || c->self.kind == GENERATOR ? v : gm_jj_generator_new(m, v);
 }
 
-static struct value items(struct machine *m, const struct call *c)
+static struct value dict_items(struct machine *m, const struct call *c)
 {
     if (c->self.kind != DICT && c->self.kind != UNDEFINED)
         gm_jj_raise(m, "Can only get item pairs from a mapping.");
-    return gm_jj_generator(
-        m, gm_jj_items(m, c->self.kind == DICT ? gm_jj_dict_view(m, c->self.dict, BOTH) : c->self));
+    return gm_jj_generator_new(
+        m,
+        gm_jj_to_list(m, c->self.kind == DICT ? gm_jj_dict_view(m, c->self.dict, BOTH) : c->self));
 }
 
 static struct value join(struct machine *m, const struct call *c)
 {
-    struct value list = gm_jj_items(m, c->self),
-                 separator = gm_jj_str(m, or_else(c->arg[0], TEXT("")));
+    struct value list = gm_jj_to_list(m, c->self),
+                 separator = gm_jj_str(m, argument_or_default(c->arg[0], TEXT("")));
     size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < list.size; i++) {
         gm_jj_print(m, i > 0 ? separator : TEXT(""));
@@ -237,7 +241,8 @@ static struct value join(struct machine *m, const struct call *c)
 
 static struct value sum(struct machine *m, const struct call *c)
 {
-    struct value list = gm_jj_items(m, c->self), total = or_else(c->arg[1], INT_OF(0));
+    struct value list = gm_jj_to_list(m, c->self),
+                 total = argument_or_default(c->arg[1], INT_OF(0));
     if (total.kind == STRING)
         gm_jj_raise(m, "sum() can't sum strings");
     for (size_t i = 0; i < list.size; i++) {
@@ -252,11 +257,11 @@ static struct value sum(struct machine *m, const struct call *c)
 
 static struct value min_or_max(struct machine *m, const struct call *c)
 {
-    struct value list = gm_jj_items(m, c->self), best = gm_jj_undefined(LIST, TEXT("")),
+    struct value list = gm_jj_to_list(m, c->self), best = gm_jj_undefined(LIST, TEXT("")),
                  best_key = NOTHING;
     for (size_t i = 0; i < list.size; i++) {
         struct value key = sort_key(m, list.items[i], c->arg[1], c->arg[0]);
-        if (i == 0 || gm_jj_order(m, key, best_key) == c->variant) {
+        if (i == 0 || gm_jj_three_way_compare(m, key, best_key) == c->variant) {
             best = list.items[i];
             best_key = key;
         }
@@ -266,8 +271,8 @@ static struct value min_or_max(struct machine *m, const struct call *c)
 
 static struct value unique(struct machine *m, const struct call *c)
 {
-    struct value list = gm_jj_items(m, c->self);
-    struct dict *seen = gm_jj_dict(m, DICT, list.size).dict;
+    struct value list = gm_jj_to_list(m, c->self);
+    struct dict *seen = gm_jj_dict_new(m, DICT, list.size).dict;
     size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < list.size; i++) {
         size_t before = seen->count;
@@ -275,7 +280,7 @@ static struct value unique(struct machine *m, const struct call *c)
         if (seen->count > before)
             gm_jj_push(m, list.items[i]);
     }
-    return gm_jj_generator(m, gm_jj_stack_take(m, mark, LIST));
+    return gm_jj_generator_new(m, gm_jj_stack_take(m, mark, LIST));
 }
 
 static struct value sorted(struct machine *m, struct value list, struct value path,
@@ -289,7 +294,8 @@ static struct value sorted(struct machine *m, struct value list, struct value pa
         pairs[2 * i] = (struct value){.kind = LIST, .size = 1, .items = key};
         pairs[2 * i + 1] = list.items[i];
     }
-    gm_jj_sort(m, pairs, list.size, gm_jj_integer(m, or_else(backward, INT_OF(0))));
+    gm_jj_sort(m, pairs, list.size,
+               gm_jj_integer_require(m, argument_or_default(backward, INT_OF(0))));
     size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < list.size; i++)
         gm_jj_push(m, pairs[2 * i + 1]);
@@ -300,18 +306,18 @@ static struct value sort(struct machine *m, const struct call *c)
 {
     if (c->arg[2].kind == STRING && gm_jj_contains(m, c->arg[2], TEXT(",")))
         gm_jj_refuse(m, "sorting by several attributes");
-    return sorted(m, gm_jj_items(m, c->self), c->arg[2], c->arg[1], c->arg[0]);
+    return sorted(m, gm_jj_to_list(m, c->self), c->arg[2], c->arg[1], c->arg[0]);
 }
 
 static struct value dictsort(struct machine *m, const struct call *c)
 {
-    struct value by = gm_jj_string(m, or_else(c->arg[1], TEXT("key")));
-    if (!gm_jj_spells(by, "key") && !gm_jj_spells(by, "value"))
+    struct value by = gm_jj_string_require(m, argument_or_default(c->arg[1], TEXT("key")));
+    if (!gm_jj_string_equals(by, "key") && !gm_jj_string_equals(by, "value"))
         gm_jj_raise(m, "You can only sort by either \"key\" or \"value\"");
     if (gm_jj_defined_require(m, c->self).kind != DICT)
         gm_jj_raise(m, "'%s' object has no attribute 'items'", gm_jj_type_name(c->self));
-    return sorted(m, gm_jj_dict_view(m, c->self.dict, BOTH), INT_OF(gm_jj_spells(by, "value")),
-                  c->arg[0], c->arg[2]);
+    return sorted(m, gm_jj_dict_view(m, c->self.dict, BOTH),
+                  INT_OF(gm_jj_string_equals(by, "value")), c->arg[0], c->arg[2]);
 }
 
 static struct value first_argument_take(struct machine *m, struct arguments *arguments)
@@ -326,8 +332,8 @@ static struct value first_argument_take(struct machine *m, struct arguments *arg
 static struct value named_builtin_apply(struct machine *m, const struct builtin *table,
                                         struct value item, struct arguments arguments)
 {
-    struct value name = gm_jj_string(m, first_argument_take(m, &arguments));
-    const struct builtin *builtin = gm_jj_builtin(table, name);
+    struct value name = gm_jj_string_require(m, first_argument_take(m, &arguments));
+    const struct builtin *builtin = gm_jj_builtin_find(table, name);
     if (!builtin)
         gm_jj_refuse(m, "the %s '%.*s'", table == gm_jj_tests ? "test" : "filter", SHOWN(name));
     gm_jj_steps_charge(m, 4);
@@ -338,18 +344,18 @@ static struct value named_builtin_apply(struct machine *m, const struct builtin 
 }
 
 /* Returns the items of `v`. Jinja's map and select treat any false value as an empty sequence. */
-static struct value items_if_true(struct machine *m, struct value v)
+static struct value items_or_empty(struct machine *m, struct value v)
 {
-    return gm_jj_items(m, gm_jj_truth(v) ? v : TEXT(""));
+    return gm_jj_to_list(m, gm_jj_is_truthy(v) ? v : TEXT(""));
 }
 
 static struct value map(struct machine *m, const struct call *c)
 {
-    struct value list = items_if_true(m, c->self), path = NOTHING, fallback = NOTHING;
+    struct value list = items_or_empty(m, c->self), path = NOTHING, fallback = NOTHING;
     for (size_t i = 0; i < c->all.named && c->all.positional == 0 && list.size > 0; i++) {
-        if (gm_jj_spells(c->all.names[i], "attribute"))
+        if (gm_jj_string_equals(c->all.names[i], "attribute"))
             path = c->all.values[i];
-        else if (gm_jj_spells(c->all.names[i], "default"))
+        else if (gm_jj_string_equals(c->all.names[i], "default"))
             fallback = c->all.values[i];
         else
             gm_jj_raise(m, "Unexpected keyword argument '%.*s'", SHOWN(c->all.names[i]));
@@ -359,7 +365,7 @@ static struct value map(struct machine *m, const struct call *c)
         gm_jj_push(m, path.kind == MISSING
                           ? named_builtin_apply(m, gm_jj_filters, list.items[i], c->all)
                           : attribute_path_follow(m, list.items[i], path, fallback));
-    return gm_jj_generator(m, gm_jj_stack_take(m, mark, LIST));
+    return gm_jj_generator_new(m, gm_jj_stack_take(m, mark, LIST));
 }
 
 enum { REJECT = 0, SELECT = 1, BY_ATTRIBUTE = 2 };
@@ -367,18 +373,18 @@ enum { REJECT = 0, SELECT = 1, BY_ATTRIBUTE = 2 };
 static struct value select_items(struct machine *m, const struct call *c)
 {
     struct arguments test = c->all;
-    struct value list = items_if_true(m, c->self);
+    struct value list = items_or_empty(m, c->self);
     struct value path =
         (c->variant & BY_ATTRIBUTE) && list.size > 0 ? first_argument_take(m, &test) : NOTHING;
     size_t mark = gm_jj_stack_mark(m);
     gm_jj_steps_charge(m, list.size);
     for (size_t i = 0; i < list.size; i++) {
         struct value v = attribute_path_follow(m, list.items[i], path, NOTHING);
-        if (gm_jj_truth(test.positional > 0 ? named_builtin_apply(m, gm_jj_tests, v, test) : v) ==
-            (c->variant & SELECT))
+        if (gm_jj_is_truthy(test.positional > 0 ? named_builtin_apply(m, gm_jj_tests, v, test)
+                                                : v) == (c->variant & SELECT))
             gm_jj_push(m, list.items[i]);
     }
-    return gm_jj_generator(m, gm_jj_stack_take(m, mark, LIST));
+    return gm_jj_generator_new(m, gm_jj_stack_take(m, mark, LIST));
 }
 
 const struct builtin gm_jj_filters[] = {
@@ -395,7 +401,7 @@ const struct builtin gm_jj_filters[] = {
     {"format", format, NULL, 0, 0},
     {"indent", indent, "width first blank", 0, 0},
     {"int", to_number, "default base", 0, INT},
-    {"items", items, "", 0, 0},
+    {"items", dict_items, "", 0, 0},
     {"join", join, "d attribute", 0, 0},
     {"last", first_or_last, "", 0, RIGHT},
     {"length", length, "", 0, 0},

@@ -19,13 +19,13 @@ static void count_lines(struct lexer *x)
         x->m->line += *x->counted == '\n';
 }
 
-static void emit(struct lexer *x, enum token_kind kind, struct value value)
+static void emit_token(struct lexer *x, enum token_kind kind, struct value value)
 {
     *x->last = NEW(x->m, struct token, .kind = kind, .line = x->m->line, .value = value);
     x->last = &(*x->last)->next;
 }
 
-static bool skip(struct lexer *x, const char *text)
+static bool skip_if_matches(struct lexer *x, const char *text)
 {
     size_t size = strlen(text);
     bool found = strncmp(x->at, text, size) == 0;
@@ -39,7 +39,7 @@ static void skip_space(struct lexer *x)
 }
 
 /* Skips "}}", "%}" or "#}" with the whitespace that goes with it. */
-static bool skip_close(struct lexer *x, char first)
+static bool skip_tag_close(struct lexer *x, char first)
 {
     int control = *x->at == '-' || (*x->at == '+' && first != '}') ? *x->at : 0;
     const char *close = x->at + (control != 0);
@@ -49,7 +49,7 @@ static bool skip_close(struct lexer *x, char first)
     if (control == '-')
         skip_space(x);
     else if (control == 0 && first != '}')
-        skip(x, "\n");
+        skip_if_matches(x, "\n");
     return true;
 }
 
@@ -67,7 +67,7 @@ static void lex_text(struct lexer *x, const char *tag)
             text = SPAN(x->at, line - x->at);
     }
     if (text.size > 0)
-        emit(x, T_TEXT, text);
+        emit_token(x, T_TEXT, text);
     x->at = tag + 2 + (tag[2] == '-' || tag[2] == '+');
     count_lines(x);
 }
@@ -95,16 +95,16 @@ static void lex_escape(struct lexer *x)
     static const char letters[] = "abfnrtv\\'\"", meanings[] = "\a\b\f\n\r\t\v\\'\"";
     const char *known = memchr(letters, *x->at, sizeof letters - 1);
     if (known) {
-        gm_jj_put(x->m, &meanings[known - letters], 1);
+        gm_jj_put_bytes(x->m, &meanings[known - letters], 1);
         x->at++;
     } else if (*x->at >= '0' && *x->at <= '7') {
         gm_jj_put_char(x->m, lex_escape_digits(x, 8, 1, 3));
-    } else if (skip(x, "x") || skip(x, "u") || skip(x, "U")) {
+    } else if (skip_if_matches(x, "x") || skip_if_matches(x, "u") || skip_if_matches(x, "U")) {
         int digits = x->at[-1] == 'x' ? 2 : x->at[-1] == 'u' ? 4 : 8;
         gm_jj_put_char(x->m, lex_escape_digits(x, 16, digits, digits));
     } else if (*x->at == 'N' || (uint8_t)*x->at >= 0x80) {
         gm_jj_refuse(x->m, "a backslash before N or a character outside ASCII");
-    } else if (!skip(x, "\n")) {
+    } else if (!skip_if_matches(x, "\n")) {
         gm_jj_puts(x->m, "\\");
     }
 }
@@ -115,13 +115,13 @@ static void lex_string(struct lexer *x)
     for (char quote = *x->at++; *x->at != quote;) {
         if (x->at == x->end)
             gm_jj_raise(x->m, "a string is not closed");
-        if (skip(x, "\\"))
+        if (skip_if_matches(x, "\\"))
             lex_escape(x);
         else
-            gm_jj_put(x->m, x->at++, 1);
+            gm_jj_put_bytes(x->m, x->at++, 1);
     }
     x->at++;
-    emit(x, T_LITERAL, gm_jj_stack_take(x->m, mark, STRING));
+    emit_token(x, T_LITERAL, gm_jj_stack_take(x->m, mark, STRING));
 }
 
 static bool is_digit(char c)
@@ -152,7 +152,7 @@ static void lex_number(struct lexer *x)
     if (odd || *end == '_' || (*x->at == '0' && *end && strchr("bBoOxX", *end)))
         gm_jj_refuse(x->m, "a number that is not plain decimal or exceeds 64 bits");
     x->at = end;
-    emit(x, T_LITERAL, number);
+    emit_token(x, T_LITERAL, number);
 }
 
 /* Emits an operator or bracket, and returns the change in the bracket depth. */
@@ -166,20 +166,20 @@ static int lex_operator(struct lexer *x)
     bool pair =
         (strchr("=!<>", *sign) && sign[1] == '=') || (strchr("*/", *sign) && sign[1] == *sign);
     x->at += 1 + pair;
-    emit(x, T_SIGN, SPAN(sign, 1 + pair));
+    emit_token(x, T_SIGN, SPAN(sign, 1 + pair));
     return strchr("([{", *sign) ? 1 : strchr(")]}", *sign) ? -1 : 0;
 }
 
 static void lex_tag(struct lexer *x, bool statement)
 {
-    emit(x, T_SIGN, statement ? TEXT("{%") : TEXT("{{"));
+    emit_token(x, T_SIGN, statement ? TEXT("{%") : TEXT("{{"));
     for (int open = 0;;) {
         skip_space(x);
         count_lines(x);
         const char *start = x->at;
         if (start == x->end)
             gm_jj_raise(x->m, "a tag is not closed");
-        if (open <= 0 && skip_close(x, statement ? '%' : '}'))
+        if (open <= 0 && skip_tag_close(x, statement ? '%' : '}'))
             break;
         if (is_digit(*start)) {
             lex_number(x);
@@ -188,12 +188,12 @@ static void lex_tag(struct lexer *x, bool statement)
         } else if (is_name_part(*start)) {
             while (is_name_part(*x->at))
                 x->at++;
-            emit(x, T_NAME, SPAN(start, x->at - start));
+            emit_token(x, T_NAME, SPAN(start, x->at - start));
         } else {
             open += lex_operator(x);
         }
     }
-    emit(x, T_SIGN, statement ? TEXT("%}") : TEXT("}}"));
+    emit_token(x, T_SIGN, statement ? TEXT("%}") : TEXT("}}"));
 }
 
 /* If the statement that was just opened consists of only `word`, skips it and returns true. */
@@ -201,11 +201,11 @@ static bool skip_lone_word(struct lexer *x, const char *word)
 {
     struct lexer ahead = *x;
     skip_space(&ahead);
-    if (!skip(&ahead, word))
+    if (!skip_if_matches(&ahead, word))
         return false;
     skip_space(&ahead);
     const char *close = ahead.at;
-    if (!skip_close(&ahead, '%'))
+    if (!skip_tag_close(&ahead, '%'))
         return false;
     x->at = close;
     return true;
@@ -223,15 +223,15 @@ static void lex_raw(struct lexer *x)
 {
     if (*x->at == '+')
         gm_jj_raise(x->m, "a raw tag cannot end with +");
-    if (!skip(x, "%}")) /* trim_blocks does not apply here */
-        skip_close(x, '%');
+    if (!skip_if_matches(x, "%}")) /* trim_blocks does not apply here */
+        skip_tag_close(x, '%');
     for (const char *tag = x->at; (tag = find_tag(tag, "%")); tag++) {
         struct lexer ahead = *x;
         ahead.at = tag + 2 + (tag[2] == '-' || tag[2] == '+');
         if (skip_lone_word(&ahead, "endraw")) {
             lex_text(x, tag);
             x->at = ahead.at;
-            skip_close(x, '%');
+            skip_tag_close(x, '%');
             return;
         }
     }
@@ -240,13 +240,13 @@ static void lex_raw(struct lexer *x)
 
 static void lex_comment(struct lexer *x)
 {
-    for (; !skip_close(x, '#'); x->at++)
+    for (; !skip_tag_close(x, '#'); x->at++)
         if (x->at == x->end)
             gm_jj_raise(x->m, "a comment is not closed");
 }
 
 /* Returns a copy of the source in which every line break is "\n", without a trailing one. */
-static struct value normalize(struct machine *m, struct gm_bytes source)
+static struct value normalize_newlines(struct machine *m, struct gm_bytes source)
 {
     if (!gm_utf8_valid(source))
         gm_jj_raise(m, "the template is not valid UTF-8");
@@ -265,7 +265,7 @@ static struct value normalize(struct machine *m, struct gm_bytes source)
 
 const struct token *gm_jj_lex(struct machine *m, struct gm_bytes source)
 {
-    struct value text = normalize(m, source);
+    struct value text = normalize_newlines(m, source);
     struct token *first = NULL;
     struct lexer x = {m, text.text, text.text, text.text + text.size, text.text, &first};
     m->line = 1;
@@ -279,7 +279,7 @@ const struct token *gm_jj_lex(struct machine *m, struct gm_bytes source)
             lex_tag(&x, tag[1] == '%');
     }
     if (x.at < x.end)
-        emit(&x, T_TEXT, SPAN(x.at, x.end - x.at));
-    emit(&x, T_END, TEXT("the end of the template"));
+        emit_token(&x, T_TEXT, SPAN(x.at, x.end - x.at));
+    emit_token(&x, T_END, TEXT("the end of the template"));
     return first;
 }

@@ -18,7 +18,8 @@ struct growth {
     size_t used_bytes, capacity_bytes;
 };
 
-enum gm_status gm_jj_run(struct machine *m, void (*work)(void *), void *ctx, struct gm_error *err)
+enum gm_status gm_jj_run_catching_errors(struct machine *m, void (*work)(void *), void *ctx,
+                                         struct gm_error *err)
 {
     if (setjmp(m->exit) == 0) {
         work(ctx);
@@ -83,7 +84,7 @@ void *gm_jj_alloc(struct machine *m, size_t size_bytes)
     return m->room - size_bytes;
 }
 
-struct value gm_jj_append(struct machine *m, struct value a, struct value b)
+struct value gm_jj_concatenate(struct machine *m, struct value a, struct value b)
 {
     size_t unit = a.kind == STRING ? 1 : sizeof(struct value);
     size_t a_bytes = a.size * unit, b_bytes = b.size * unit, sum = a_bytes + b_bytes;
@@ -102,7 +103,7 @@ struct value gm_jj_append(struct machine *m, struct value a, struct value b)
         .kind = a.kind, .growable = true, .size = a.size + b.size, .address = g + 1};
 }
 
-void gm_jj_put(struct machine *m, const void *data, size_t size_bytes)
+void gm_jj_put_bytes(struct machine *m, const void *data, size_t size_bytes)
 {
     gm_jj_steps_charge(m, 1 + size_bytes / BYTES_PER_STEP);
     if (size_bytes > 0)

@@ -9,7 +9,7 @@ bool gm_jj_compare(struct machine *m, enum op op, struct value a, struct value b
         return gm_jj_equal(m, a, b) == (op == OP_EQUAL);
     if (op == OP_IN || op == OP_NOT_IN)
         return gm_jj_contains(m, b, a) == (op == OP_IN);
-    int order = gm_jj_order(m, a, b);
+    int order = gm_jj_three_way_compare(m, a, b);
     if (order == 0)
         return op == OP_AT_MOST || op == OP_AT_LEAST;
     return (order < 0) == (op == OP_LESS || op == OP_AT_MOST);
@@ -63,7 +63,7 @@ static struct value operate_on_numbers(struct machine *m, enum op op, struct val
                                        struct value b)
 {
     bool whole = a.kind != FLOAT && b.kind != FLOAT;
-    if (op >= OP_DIVIDE && op <= OP_MODULO && !gm_jj_truth(b))
+    if (op >= OP_DIVIDE && op <= OP_MODULO && !gm_jj_is_truthy(b))
         gm_jj_raise(m, "division by zero");
     if (op == OP_POWER && (!whole || a.integer < 0 || b.integer < 0))
         gm_jj_refuse(m, "** with a negative or floating-point number");
@@ -71,7 +71,7 @@ static struct value operate_on_numbers(struct machine *m, enum op op, struct val
         return operate_on_integers(m, op, a.integer, b.integer);
     /* fmod is slow, with one iteration for each bit of the quotient. */
     gm_jj_steps_charge(m, op > OP_DIVIDE ? 200 : 0);
-    return FLOAT_OF(operate_on_reals(op, gm_jj_real(m, a), gm_jj_real(m, b)));
+    return FLOAT_OF(operate_on_reals(op, gm_jj_as_double(m, a), gm_jj_as_double(m, b)));
 }
 
 static bool is_repeatable(struct value v)
@@ -83,7 +83,7 @@ static struct value repeat(struct machine *m, struct value v, int64_t times)
 {
     size_t mark = gm_jj_stack_mark(m);
     for (int64_t i = 0; i < times && v.size > 0; i++)
-        gm_jj_put(m, v.address, v.size * (v.kind == STRING ? 1 : sizeof v));
+        gm_jj_put_bytes(m, v.address, v.size * (v.kind == STRING ? 1 : sizeof v));
     struct value result = gm_jj_stack_take(m, mark, v.kind);
     result.markup = v.markup;
     return result;
@@ -93,7 +93,7 @@ struct value gm_jj_operate(struct machine *m, enum op op, struct value a, struct
 {
     static const char *const signs[] = {"+", "-", "~", "*", "/", "//", "%", "**"};
     if (op == OP_CONCAT)
-        return gm_jj_append(m, gm_jj_str(m, a), gm_jj_str(m, b));
+        return gm_jj_concatenate(m, gm_jj_str(m, a), gm_jj_str(m, b));
     if (op == OP_MODULO && a.kind == STRING)
         return gm_jj_percent_format(m, a, b);
     gm_jj_defined_require(m, a);
@@ -102,8 +102,8 @@ struct value gm_jj_operate(struct machine *m, enum op op, struct value a, struct
         return operate_on_numbers(m, op, a, b);
     if (op == OP_ADD && a.kind == b.kind && is_repeatable(a)) {
         if (!a.markup && !b.markup)
-            return gm_jj_append(m, a, b);
-        struct value sum = gm_jj_append(m, gm_jj_escape(m, a), gm_jj_escape(m, b));
+            return gm_jj_concatenate(m, a, b);
+        struct value sum = gm_jj_concatenate(m, gm_jj_escape(m, a), gm_jj_escape(m, b));
         sum.markup = true;
         return sum;
     }
@@ -121,7 +121,7 @@ struct value gm_jj_negate(struct machine *m, struct value v)
 {
     if (v.kind == FLOAT)
         return FLOAT_OF(-v.real);
-    return operate_on_integers(m, OP_SUBTRACT, 0, gm_jj_integer(m, v));
+    return operate_on_integers(m, OP_SUBTRACT, 0, gm_jj_integer_require(m, v));
 }
 
 /* ---- attributes and subscripts ---- */
@@ -130,7 +130,7 @@ struct value gm_jj_negate(struct machine *m, struct value v)
    value if the sandbox hides it. */
 static struct value python_attribute(struct machine *m, struct value object, struct value name)
 {
-    const struct builtin *method = gm_jj_method(m, object, name);
+    const struct builtin *method = gm_jj_method_find(m, object, name);
     if (method && !method->run && method->variant)
         return gm_jj_undefined(object.kind, name);
     if (method)
@@ -167,7 +167,7 @@ struct value gm_jj_subscript(struct machine *m, struct value object, struct valu
         int64_t i = key.integer < 0 ? key.integer + length : key.integer;
         if (i >= 0 && i < length)
             return object.kind == STRING ? substring_keeping_markup(m, object, i, i + 1)
-                                         : gm_jj_at(object, (size_t)i);
+                                         : gm_jj_item_at(object, (size_t)i);
     }
     if (found.kind == MISSING && key.kind == STRING)
         found = python_attribute(m, object, key);

@@ -40,7 +40,7 @@ static struct node *parse_targets(struct parser *p, bool with_attributes)
         if (!gm_jj_accept(p, ","))
             break;
         tuple = true;
-        if (gm_jj_sees(p, ")"))
+        if (gm_jj_next_token_is(p, ")"))
             break;
     }
     p->m->depth--;
@@ -54,7 +54,7 @@ static void record_target_uses(struct parser *p, struct node *target, enum use u
             record_target_uses(p, item, use);
     } else if (target->kind == N_ATTRIBUTE) {
         gm_jj_name_use_record(p, target->a, LOAD);
-    } else if (p->scope->in_loop && gm_jj_spells(target->value, "loop")) {
+    } else if (p->scope->in_loop && gm_jj_string_equals(target->value, "loop")) {
         gm_jj_raise(p->m, "the variable 'loop' cannot be assigned in a loop");
     } else {
         gm_jj_name_use_record(p, target, use);
@@ -109,7 +109,7 @@ static void parse_for(struct parser *p, struct node *node)
         node->c->b = gm_jj_parse_expression(p);
         close_scope(p);
     }
-    if (gm_jj_sees(p, "recursive"))
+    if (gm_jj_next_token_is(p, "recursive"))
         gm_jj_refuse(p->m, "a recursive loop");
     node->b = open_loop_block(p, targets);
     node->b->c = gm_jj_node_new(p, N_NAME, NULL, NULL);
@@ -256,7 +256,7 @@ static void parse_template(void *ctx)
     root->scope = gm_jj_scope_open(p);
     root->b = parse_body(p);
     if (p->token->kind != T_END)
-        gm_jj_unexpected(p, "a statement");
+        gm_jj_raise_unexpected(p, "a statement");
     if (p->unknown)
         gm_jj_refuse_unknown(p->m, p->unknown);
     gm_jj_names_bind(p->m, root->scope);
@@ -274,7 +274,7 @@ enum gm_status gm_jinja_parse(struct gm_bytes source, struct gm_jinja **out, str
     struct machine m = {.steps_left = MAX_PARSE_STEPS, .bytes_left = MAX_TREE_BYTES};
     struct parser p = {.m = &m, .template = template, .source = source};
     gm_buf_init(&m.stack, MAX_TREE_BYTES);
-    enum gm_status status = gm_jj_run(&m, parse_template, &p, err);
+    enum gm_status status = gm_jj_run_catching_errors(&m, parse_template, &p, err);
     gm_buf_fini(&m.stack);
     template->blocks = m.blocks;
     if (status == GM_OK)

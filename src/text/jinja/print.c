@@ -76,10 +76,10 @@ static void put_escaped(struct machine *m, uint32_t code, enum quoting quoting)
 {
     static const char letters[] = "btn fr";
     if (code == '\\' || code == '"' || code == '\'')
-        gm_jj_put(m, (char[]){'\\', (char)code}, 2);
+        gm_jj_put_bytes(m, (char[]){'\\', (char)code}, 2);
     else if (code == '\t' || code == '\n' || code == '\r' ||
              (quoting != PYTHON && (code == '\b' || code == '\f')))
-        gm_jj_put(m, (char[]){'\\', letters[code - '\b']}, 2);
+        gm_jj_put_bytes(m, (char[]){'\\', letters[code - '\b']}, 2);
     else if (quoting == PYTHON && code < 0x100)
         put_formatted(m, "\\x%02x", code);
     else if (code < 0x10000)
@@ -97,19 +97,19 @@ static void put_quoted(struct machine *m, struct value s, enum quoting quoting)
     uint8_t quote = single ? '\'' : '"';
     size_t plain = 0;
     gm_jj_steps_charge(m, s.size / 2);
-    gm_jj_put(m, &quote, 1);
+    gm_jj_put_bytes(m, &quote, 1);
     for (size_t at = 0, width; at < s.size; at += width) {
         uint32_t code = (uint8_t)s.text[at];
         width = code < 0x80 || quoting == JSON ? 1 : gm_jj_char_decode(s, at, &code);
         if (code >= ' ' && code != quote && code != '\\' &&
             (code < 0x7f || quoting == JSON || (quoting == PYTHON && gm_char_is_printable(code))))
             continue;
-        gm_jj_put(m, s.text + plain, at - plain);
+        gm_jj_put_bytes(m, s.text + plain, at - plain);
         put_escaped(m, code, quoting);
         plain = at + width;
     }
-    gm_jj_put(m, s.text + plain, s.size - plain);
-    gm_jj_put(m, &quote, 1);
+    gm_jj_put_bytes(m, s.text + plain, s.size - plain);
+    gm_jj_put_bytes(m, &quote, 1);
 }
 
 static void put_repr(struct machine *m, struct value v);
@@ -120,7 +120,7 @@ static void put_container(struct machine *m, struct value v)
     size_t count = v.kind == DICT ? 2 * v.dict->count : v.size;
     const char *brackets = v.kind == DICT ? "{}" : v.kind == LIST ? "[]" : "()";
     gm_jj_depth_enter(m);
-    gm_jj_put(m, brackets, 1);
+    gm_jj_put_bytes(m, brackets, 1);
     for (size_t i = 0; i < count; i++) {
         if (i > 0)
             gm_jj_puts(m, v.kind == DICT && i % 2 ? ": " : ", ");
@@ -128,7 +128,7 @@ static void put_container(struct machine *m, struct value v)
     }
     if (v.kind == TUPLE && count == 1)
         gm_jj_puts(m, ",");
-    gm_jj_put(m, brackets + 1, 1);
+    gm_jj_put_bytes(m, brackets + 1, 1);
     m->depth--;
 }
 
@@ -149,7 +149,7 @@ void gm_jj_print(struct machine *m, struct value v)
 {
     gm_jj_check_printed(m, v);
     if (v.kind == STRING)
-        gm_jj_put(m, v.text, v.size);
+        gm_jj_put_bytes(m, v.text, v.size);
     else if (v.kind == NONE)
         gm_jj_puts(m, "None");
     else if (v.kind == BOOL)
@@ -265,19 +265,19 @@ static void put_json(struct machine *m, const struct style *style, struct value 
 
 struct value gm_jj_tojson(struct machine *m, const struct call *c)
 {
-    struct style style = {.quoting = gm_jj_truth(c->arg[0]) ? JSON_ASCII : JSON,
+    struct style style = {.quoting = gm_jj_is_truthy(c->arg[0]) ? JSON_ASCII : JSON,
                           .indent = c->arg[1],
                           .comma = gm_jj_is_given(c->arg[1]) ? TEXT(",") : TEXT(", "),
                           .colon = TEXT(": "),
-                          .sort_keys = gm_jj_truth(c->arg[3])};
+                          .sort_keys = gm_jj_is_truthy(c->arg[3])};
     if (gm_jj_is_given(style.indent) && style.indent.kind != STRING && c->self.kind != STRING)
         style.indent = gm_jj_operate(m, OP_MULTIPLY, TEXT(" "), style.indent);
     if (gm_jj_is_given(c->arg[2])) {
-        struct value separators = gm_jj_items(m, c->arg[2]);
+        struct value separators = gm_jj_to_list(m, c->arg[2]);
         if (separators.size != 2)
             gm_jj_raise(m, "tojson takes two separators");
-        style.comma = gm_jj_string(m, separators.items[0]);
-        style.colon = gm_jj_string(m, separators.items[1]);
+        style.comma = gm_jj_string_require(m, separators.items[0]);
+        style.colon = gm_jj_string_require(m, separators.items[1]);
     }
     if (style.indent.markup || style.comma.markup || style.colon.markup)
         gm_jj_refuse(m, "a safe string as an option of tojson");
@@ -297,7 +297,7 @@ struct value gm_jj_percent_format(struct machine *m, struct value format, struct
         gm_jj_refuse(m, "formatting a safe string");
     for (size_t at = 0; at < format.size; at++) {
         if (format.text[at] != '%' || (++at < format.size && format.text[at] == '%')) {
-            gm_jj_put(m, format.text + at, 1);
+            gm_jj_put_bytes(m, format.text + at, 1);
             continue;
         }
         int letter = at < format.size ? format.text[at] : 0;
@@ -311,7 +311,7 @@ struct value gm_jj_percent_format(struct machine *m, struct value format, struct
         if (letter == 'r')
             put_repr(m, v);
         else
-            gm_jj_print(m, letter == 'd' ? INT_OF(gm_jj_integer(m, v)) : v);
+            gm_jj_print(m, letter == 'd' ? INT_OF(gm_jj_integer_require(m, v)) : v);
     }
     bool like_mapping = arguments.kind == DICT || arguments.kind == LIST ||
                         arguments.kind == RANGE || arguments.kind == UNDEFINED;
@@ -342,7 +342,7 @@ struct value gm_jj_format(struct machine *m, const struct call *c)
     for (const char *at = c->self.text, *end = at + c->self.size; at < end; at++) {
         bool brace = *at == '{' || *at == '}';
         if (!brace || (at + 1 < end && at[1] == *at)) {
-            gm_jj_put(m, at, 1);
+            gm_jj_put_bytes(m, at, 1);
             at += brace;
             continue;
         }

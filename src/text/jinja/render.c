@@ -85,7 +85,7 @@ static struct value variable_load(struct render *r, struct frame *f, const struc
         *slot = gm_jj_dict_get(&r->m, r->variables.dict, name->value);
     if (slot->kind != MISSING)
         return *slot;
-    const struct builtin *global = gm_jj_builtin(gm_jj_globals, name->value);
+    const struct builtin *global = gm_jj_builtin_find(gm_jj_globals, name->value);
     *slot = global ? (struct value){.kind = FUNCTION,
                                     .function = NEW(&r->m, struct function, .builtin = global)}
                    : gm_jj_undefined(MISSING, name->value);
@@ -105,7 +105,7 @@ static void assign(struct render *r, struct frame *f, const struct node *target,
         gm_jj_check_attribute(m, target->value);
         gm_jj_dict_set(m, object.dict, target->value, v);
     } else {
-        struct value list = gm_jj_items(m, v);
+        struct value list = gm_jj_to_list(m, v);
         size_t i = 0;
         for (target = target->a; target && i < list.size; target = target->next)
             assign(r, f, target, list.items[i++]);
@@ -117,8 +117,8 @@ static void assign(struct render *r, struct frame *f, const struct node *target,
 /* ---- calls ---- */
 
 /* Returns the index of the argument that supplies a parameter, by position or name, or SIZE_MAX. */
-static size_t argument_for(struct machine *m, struct arguments given, size_t position,
-                           struct value name)
+static size_t argument_index_find(struct machine *m, struct arguments given, size_t position,
+                                  struct value name)
 {
     gm_jj_steps_charge(m, 1);
     if (position < given.positional)
@@ -135,7 +135,7 @@ static void bind_parameters(struct render *r, struct frame *f, const struct node
 {
     size_t position = 0, used = 0;
     for (const struct node *p = macro->c; p; p = p->next) {
-        size_t index = argument_for(&r->m, given, position++, p->b->value);
+        size_t index = argument_index_find(&r->m, given, position++, p->b->value);
         if (index != SIZE_MAX) {
             assign(r, f, p->b, given.values[index]);
             used++;
@@ -146,7 +146,7 @@ static void bind_parameters(struct render *r, struct frame *f, const struct node
                     SHOWN(macro->a->value));
     position = 0;
     for (const struct node *p = macro->c; p; p = p->next)
-        if (argument_for(&r->m, given, position++, p->b->value) == SIZE_MAX && p->a)
+        if (argument_index_find(&r->m, given, position++, p->b->value) == SIZE_MAX && p->a)
             assign(r, f, p->b, evaluate(r, f, p->a));
 }
 
@@ -172,7 +172,7 @@ static struct arguments dict_arguments_unpack(struct machine *m, struct argument
         gm_jj_raise(m, "the argument after ** must be a mapping, not '%s'", gm_jj_type_name(dict));
     const struct value *pair = gm_jj_dict_pairs(m, dict.dict);
     size_t mark = gm_jj_stack_mark(m);
-    gm_jj_put(m, given.values, (given.positional + given.named) * sizeof *pair);
+    gm_jj_put_bytes(m, given.values, (given.positional + given.named) * sizeof *pair);
     for (size_t i = 0; i < dict.dict->count; i++)
         gm_jj_push(m, pair[2 * i + 1]);
     given.values = gm_jj_stack_take(m, mark, LIST).items;
@@ -182,7 +182,7 @@ static struct arguments dict_arguments_unpack(struct machine *m, struct argument
         gm_jj_push(m, given.names[i]);
     }
     for (size_t i = 0; i < dict.dict->count; i++)
-        gm_jj_push(m, gm_jj_string(m, pair[2 * i]));
+        gm_jj_push(m, gm_jj_string_require(m, pair[2 * i]));
     given.names = gm_jj_stack_take(m, mark, LIST).items;
     given.named += dict.dict->count;
     return given;
@@ -223,7 +223,7 @@ static struct value evaluate_call(struct render *r, struct frame *f, const struc
     if (n->a->kind != N_ATTRIBUTE)
         return call_with_arguments(r, f, n, NULL, evaluate(r, f, n->a));
     struct value object = evaluate(r, f, n->a->a);
-    const struct builtin *method = gm_jj_method(&r->m, object, n->a->value);
+    const struct builtin *method = gm_jj_method_find(&r->m, object, n->a->value);
     return call_with_arguments(r, f, n, method,
                                method ? object : gm_jj_attribute(&r->m, object, n->a->value));
 }
@@ -238,7 +238,7 @@ static struct value evaluate_list_or_dict(struct render *r, struct frame *f, con
     struct value list = gm_jj_stack_take(&r->m, mark, n->kind == N_TUPLE ? TUPLE : LIST);
     if (n->kind != N_DICT)
         return list;
-    struct value dict = gm_jj_dict(&r->m, DICT, list.size / 2);
+    struct value dict = gm_jj_dict_new(&r->m, DICT, list.size / 2);
     for (size_t i = 0; i < list.size; i += 2)
         gm_jj_dict_set(&r->m, dict.dict, list.items[i], list.items[i + 1]);
     return dict;
@@ -293,28 +293,28 @@ static struct value evaluate_with_operand(struct render *r, struct frame *f, con
             gm_jj_refuse_unknown(m, n);
         return call_with_arguments(r, f, n, n->builtin, a);
     case N_NOT:
-        return BOOL_OF(!gm_jj_truth(gm_jj_check_condition(m, a)));
+        return BOOL_OF(!gm_jj_is_truthy(gm_jj_check_condition(m, a)));
     case N_SIGN:
         return n->op == OP_SUBTRACT ? gm_jj_negate(m, a)
                : a.kind == FLOAT    ? a
-                                    : INT_OF(gm_jj_integer(m, a));
+                                    : INT_OF(gm_jj_integer_require(m, a));
     case N_AND:
     case N_OR:
-        return gm_jj_truth(a) == (n->kind == N_OR) ? a : evaluate(r, f, n->b);
+        return gm_jj_is_truthy(a) == (n->kind == N_OR) ? a : evaluate(r, f, n->b);
     case N_COMPARE:
         return BOOL_OF(evaluate_comparison(r, f, n, a));
     case N_CHOICE:
-        return evaluate(r, f, gm_jj_truth(gm_jj_check_condition(m, a)) ? n->b : n->c);
+        return evaluate(r, f, gm_jj_is_truthy(gm_jj_check_condition(m, a)) ? n->b : n->c);
     default:
         return gm_jj_operate(m, n->op, a, evaluate(r, f, n->b));
     }
 }
 
-static bool takes_undefined(const struct node *n)
+static bool accepts_undefined_operand(const struct node *n)
 {
     return n->kind == N_BUILTIN &&
-           (gm_jj_spells(n->value, "default") || gm_jj_spells(n->value, "d") ||
-            gm_jj_spells(n->value, "defined") || gm_jj_spells(n->value, "undefined"));
+           (gm_jj_string_equals(n->value, "default") || gm_jj_string_equals(n->value, "d") ||
+            gm_jj_string_equals(n->value, "defined") || gm_jj_string_equals(n->value, "undefined"));
 }
 
 static struct value evaluate_allowing_undefined(struct render *r, struct frame *f,
@@ -335,8 +335,9 @@ static struct value evaluate_allowing_undefined(struct render *r, struct frame *
         v = evaluate_list_or_dict(r, f, n);
     else
         v = evaluate_with_operand(r, f, n,
-                                  takes_undefined(n) ? evaluate_allowing_undefined(r, f, n->a)
-                                                     : evaluate(r, f, n->a));
+                                  accepts_undefined_operand(n)
+                                      ? evaluate_allowing_undefined(r, f, n->a)
+                                      : evaluate(r, f, n->a));
     r->m.depth--;
     return v;
 }
@@ -362,16 +363,17 @@ static bool loop_has_item(struct loop *loop, size_t index)
         struct frame *around = loop->frame;
         if (!around)
             gm_jj_refuse(&r->m, "looking ahead in a loop from outside its body");
-        struct value item = gm_jj_at(loop->source, loop->tested++);
+        struct value item = gm_jj_item_at(loop->source, loop->tested++);
         struct frame *f = frame_open(r, around, loop->condition->scope);
         loop->frame = NULL;
         assign(r, f, loop->condition->a, item);
         if (loop->condition->a->kind == N_TUPLE) { /* Jinja repacks unpacked targets as a tuple. */
-            item = gm_jj_items(&r->m, item);
+            item = gm_jj_to_list(&r->m, item);
             item.kind = TUPLE;
         }
-        if (gm_jj_truth(evaluate(r, f, loop->condition->b)))
-            loop->kept = gm_jj_append(&r->m, loop->kept, (struct value){.size = 1, .items = &item});
+        if (gm_jj_is_truthy(evaluate(r, f, loop->condition->b)))
+            loop->kept =
+                gm_jj_concatenate(&r->m, loop->kept, (struct value){.size = 1, .items = &item});
         loop->frame = around;
         frame_close(r, f);
     }
@@ -382,23 +384,23 @@ struct value gm_jj_loop_attribute(struct machine *m, struct loop *loop, struct v
 {
     size_t i = loop->index;
     gm_jj_steps_charge(m, 1);
-    if (gm_jj_spells(name, "index0") || gm_jj_spells(name, "index"))
-        return INT_OF(i + gm_jj_spells(name, "index"));
-    if (gm_jj_spells(name, "first"))
+    if (gm_jj_string_equals(name, "index0") || gm_jj_string_equals(name, "index"))
+        return INT_OF(i + gm_jj_string_equals(name, "index"));
+    if (gm_jj_string_equals(name, "first"))
         return BOOL_OF(i == 0);
-    if (gm_jj_spells(name, "last"))
+    if (gm_jj_string_equals(name, "last"))
         return BOOL_OF(!loop_has_item(loop, i + 1));
-    if (gm_jj_spells(name, "previtem"))
-        return i > 0 ? gm_jj_at(loop->kept, i - 1) : NOTHING;
-    if (gm_jj_spells(name, "nextitem"))
-        return loop_has_item(loop, i + 1) ? gm_jj_at(loop->kept, i + 1) : NOTHING;
-    if (gm_jj_spells(name, "depth0") || gm_jj_spells(name, "depth"))
-        return INT_OF(gm_jj_spells(name, "depth"));
-    bool whole = gm_jj_spells(name, "length");
-    if (!whole && !gm_jj_spells(name, "revindex") && !gm_jj_spells(name, "revindex0"))
+    if (gm_jj_string_equals(name, "previtem"))
+        return i > 0 ? gm_jj_item_at(loop->kept, i - 1) : NOTHING;
+    if (gm_jj_string_equals(name, "nextitem"))
+        return loop_has_item(loop, i + 1) ? gm_jj_item_at(loop->kept, i + 1) : NOTHING;
+    if (gm_jj_string_equals(name, "depth0") || gm_jj_string_equals(name, "depth"))
+        return INT_OF(gm_jj_string_equals(name, "depth"));
+    bool whole = gm_jj_string_equals(name, "length");
+    if (!whole && !gm_jj_string_equals(name, "revindex") && !gm_jj_string_equals(name, "revindex0"))
         return NOTHING;
     loop_has_item(loop, SIZE_MAX);
-    return INT_OF(loop->kept.size - (whole ? 0 : i + gm_jj_spells(name, "revindex0")));
+    return INT_OF(loop->kept.size - (whole ? 0 : i + gm_jj_string_equals(name, "revindex0")));
 }
 
 static enum flow execute_block(struct render *r, struct frame *around, const struct node *n)
@@ -422,7 +424,7 @@ static enum flow execute_for(struct render *r, struct frame *around, const struc
     for (size_t i = 0; flow != BREAK && loop_has_item(loop, i); i++) {
         struct frame *f = frame_open(r, around, n->b->scope);
         loop->index = i;
-        assign(r, f, n->b->a, gm_jj_at(loop->kept, i));
+        assign(r, f, n->b->a, gm_jj_item_at(loop->kept, i));
         assign(r, f, n->b->c, (struct value){.kind = LOOP, .loop = loop});
         flow = execute(r, f, n->b->b);
         completed |= flow == GO_ON;
@@ -447,7 +449,7 @@ static enum flow execute_capture(struct render *r, struct frame *around, const s
     if (flow == GO_ON && n->a)
         assign(r, around, n->a, evaluate(r, f, n->c));
     else if (flow == GO_ON)
-        gm_jj_print(&r->m, gm_jj_string(&r->m, evaluate(r, f, n->c)));
+        gm_jj_print(&r->m, gm_jj_string_require(&r->m, evaluate(r, f, n->c)));
     frame_close(r, f);
     return flow;
 }
@@ -478,7 +480,8 @@ static enum flow execute_one(struct render *r, struct frame *f, const struct nod
         return GO_ON;
     case N_IF:
         for (const struct node *branch = n->a; branch; branch = branch->next)
-            if (!branch->a || gm_jj_truth(gm_jj_check_condition(&r->m, evaluate(r, f, branch->a))))
+            if (!branch->a ||
+                gm_jj_is_truthy(gm_jj_check_condition(&r->m, evaluate(r, f, branch->a))))
                 return execute(r, f, branch->b);
         return GO_ON;
     case N_FOR:
@@ -533,7 +536,7 @@ enum gm_status gm_jinja_render(const struct gm_jinja *template, const json_t *va
                                const struct gm_jinja_output *out, struct gm_error *err)
 {
     struct render r = {.m = {.out = out}, .template = template, .json = variables};
-    enum gm_status status = gm_jj_run(&r.m, render, &r, err);
+    enum gm_status status = gm_jj_run_catching_errors(&r.m, render, &r, err);
     gm_buf_fini(&r.m.stack);
     gm_jj_free(r.m.blocks);
     return status;

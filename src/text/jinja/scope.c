@@ -51,20 +51,21 @@ static const struct symbol *symbol_find(struct machine *m, const struct scope *s
 
 /* Returns whether Jinja gives the name a special meaning in this scope, such as `kwargs` in a
    macro. */
-static bool is_special(const struct scope *scope, struct value name, const struct symbol *found)
+static bool is_special_name(const struct scope *scope, struct value name,
+                            const struct symbol *found)
 {
     if (scope->in_macro && !(found && found->scope->in_macro) &&
-        (gm_jj_spells(name, "varargs") || gm_jj_spells(name, "kwargs") ||
-         gm_jj_spells(name, "caller")))
+        (gm_jj_string_equals(name, "varargs") || gm_jj_string_equals(name, "kwargs") ||
+         gm_jj_string_equals(name, "caller")))
         return true;
-    return !found && gm_jj_spells(name, "self");
+    return !found && gm_jj_string_equals(name, "self");
 }
 
-static const struct symbol *symbol_for(struct machine *m, struct scope *scope, struct value name,
-                                       enum use use)
+static const struct symbol *symbol_find_or_declare(struct machine *m, struct scope *scope,
+                                                   struct value name, enum use use)
 {
     const struct symbol *found = symbol_find(m, scope, name);
-    if (use == LOAD && is_special(scope, name, found))
+    if (use == LOAD && is_special_name(scope, name, found))
         gm_jj_refuse(m, "the variable '%.*s'", SHOWN(name));
     if (found && (use == LOAD || found->scope == scope))
         return found;
@@ -82,7 +83,7 @@ void gm_jj_names_bind(struct machine *m, struct scope *root)
             for (const struct mention *at = scope->mentions; at; at = at->next) {
                 m->line = at->name->line;
                 if ((at->use == PARAMETER) == parameters)
-                    at->name->symbol = symbol_for(m, scope, at->name->value, at->use);
+                    at->name->symbol = symbol_find_or_declare(m, scope, at->name->value, at->use);
             }
         }
     }
@@ -92,7 +93,7 @@ bool gm_jinja_uses_variable(const struct gm_jinja *template, const char *name)
 {
     for (const struct scope *scope = template->root.scope; scope; scope = scope->next) {
         for (const struct symbol *s = scope->symbols; s; s = s->next) {
-            if (!s->outer && !s->starts_undefined && gm_jj_spells(s->name, name))
+            if (!s->outer && !s->starts_undefined && gm_jj_string_equals(s->name, name))
                 return true;
         }
     }

@@ -9,7 +9,7 @@ void gm_jj_check_printed(struct machine *m, struct value v)
     if (!gm_jj_is_strict(m))
         return;
     /* An inline `if` without `else` gives an undefined named "else", which may print as empty. */
-    if (v.kind == UNDEFINED && !gm_jj_spells(v, "else"))
+    if (v.kind == UNDEFINED && !gm_jj_string_equals(v, "else"))
         gm_jj_defined_require(m, v);
     if (v.kind == NONE)
         gm_jj_raise(m, "a value is null; remove the record, or write {{ VALUE or '' }}");

@@ -33,7 +33,7 @@ static struct value bytes_drop(struct value s, enum side side, size_t size_bytes
 void gm_jj_put_char(struct machine *m, uint32_t code)
 {
     uint8_t bytes[4];
-    gm_jj_put(m, bytes, gm_utf8_write(bytes, code));
+    gm_jj_put_bytes(m, bytes, gm_utf8_write(bytes, code));
 }
 
 static bool is_space(uint32_t code)
@@ -109,7 +109,7 @@ struct value gm_jj_strip(struct machine *m, struct value string, struct value ch
     if (side == BOTH)
         return gm_jj_strip(m, gm_jj_strip(m, string, chars, LEFT), chars, RIGHT);
     if (gm_jj_is_given(chars))
-        gm_jj_string(m, chars);
+        gm_jj_string_require(m, chars);
     while (string.size > 0) {
         uint32_t code;
         struct value c = first_or_last_char(string, side, &code);
@@ -124,7 +124,7 @@ struct value gm_jj_strip(struct machine *m, struct value string, struct value ch
 struct value gm_jj_replace(struct machine *m, struct value string, struct value old,
                            struct value new, struct value count)
 {
-    int64_t most = gm_jj_is_given(count) ? gm_jj_integer(m, count) : -1, done = 0;
+    int64_t most = gm_jj_is_given(count) ? gm_jj_integer_require(m, count) : -1, done = 0;
     size_t mark = gm_jj_stack_mark(m);
     for (; done != most; done++) {
         uint32_t code;
@@ -133,7 +133,7 @@ struct value gm_jj_replace(struct machine *m, struct value string, struct value 
             at = string.size > 0 ? (int64_t)gm_jj_char_decode(string, 0, &code) : -1;
         if (at < 0)
             break;
-        gm_jj_put(m, string.text, (size_t)at);
+        gm_jj_put_bytes(m, string.text, (size_t)at);
         gm_jj_print(m, new);
         string = bytes_drop(string, LEFT, (size_t)at + old.size);
     }
@@ -237,7 +237,7 @@ static struct value strip(struct machine *m, const struct call *c)
 static bool has_prefix_or_suffix(struct machine *m, struct value s, struct value part,
                                  enum side side)
 {
-    gm_jj_steps_charge(m, 1 + gm_jj_string(m, part).size / BYTES_PER_STEP);
+    gm_jj_steps_charge(m, 1 + gm_jj_string_require(m, part).size / BYTES_PER_STEP);
     return part.size <= s.size &&
            memcmp(s.text + (side == LEFT ? 0 : s.size - part.size), part.text, part.size) == 0;
 }
@@ -254,7 +254,8 @@ static bool search_range_apply(struct machine *m, const struct call *c, struct v
         return true;
     int64_t length = (int64_t)gm_jj_char_count(m, c->self), bounds[2] = {0, length};
     for (int i = 0; i < 2; i++) {
-        int64_t at = gm_jj_is_given(c->arg[1 + i]) ? gm_jj_integer(m, c->arg[1 + i]) : bounds[i];
+        int64_t at =
+            gm_jj_is_given(c->arg[1 + i]) ? gm_jj_integer_require(m, c->arg[1 + i]) : bounds[i];
         bounds[i] = at >= 0 ? at : at + length > 0 ? at + length : 0;
     }
     int64_t end = bounds[1] < length ? bounds[1] : length;
@@ -285,7 +286,7 @@ static struct value remove_prefix_or_suffix(struct machine *m, const struct call
 
 static struct value find(struct machine *m, const struct call *c)
 {
-    struct value s, part = gm_jj_string(m, c->arg[0]);
+    struct value s, part = gm_jj_string_require(m, c->arg[0]);
     int64_t skipped,
         at = search_range_apply(m, c, &s, &skipped) ? gm_jj_find(m, s, part, c->variant) : -1;
     return INT_OF(at < 0 ? -1 : skipped + (int64_t)gm_jj_char_count(m, SPAN(s.text, at)));
@@ -299,9 +300,9 @@ static struct value find_or_raise(struct machine *m, const struct call *c)
     return index;
 }
 
-static struct value count(struct machine *m, const struct call *c)
+static struct value count_substring(struct machine *m, const struct call *c)
 {
-    struct value s, part = gm_jj_string(m, c->arg[0]);
+    struct value s, part = gm_jj_string_require(m, c->arg[0]);
     int64_t skipped, found = 0;
     if (!search_range_apply(m, c, &s, &skipped))
         return INT_OF(0);
@@ -314,13 +315,14 @@ static struct value count(struct machine *m, const struct call *c)
 
 static struct value replace(struct machine *m, const struct call *c)
 {
-    return gm_jj_replace(m, c->self, gm_jj_string(m, c->arg[0]), gm_jj_string(m, c->arg[1]),
-                         c->arg[2]);
+    return gm_jj_replace(m, c->self, gm_jj_string_require(m, c->arg[0]),
+                         gm_jj_string_require(m, c->arg[1]), c->arg[2]);
 }
 
 /* Returns the number of bytes from the given side to the nearest separator, or to whitespace if no
    separator is given. */
-static size_t field_size(struct machine *m, struct value s, struct value separator, enum side side)
+static size_t bytes_until_separator(struct machine *m, struct value s, struct value separator,
+                                    enum side side)
 {
     if (gm_jj_is_given(separator)) {
         int64_t at = gm_jj_find(m, s, separator, side);
@@ -342,14 +344,14 @@ static struct value split(struct machine *m, const struct call *c)
 {
     struct value rest = c->self, separator = c->arg[0];
     enum side side = c->variant;
-    int64_t most = c->arg[1].kind == MISSING ? -1 : gm_jj_integer(m, c->arg[1]);
-    if (gm_jj_is_given(separator) && gm_jj_string(m, separator).size == 0)
+    int64_t most = c->arg[1].kind == MISSING ? -1 : gm_jj_integer_require(m, c->arg[1]);
+    if (gm_jj_is_given(separator) && gm_jj_string_require(m, separator).size == 0)
         gm_jj_raise(m, "empty separator");
     size_t mark = gm_jj_stack_mark(m);
     for (int64_t done = 0;; done++) {
         if (!gm_jj_is_given(separator) && (rest = gm_jj_strip(m, rest, NOTHING, side)).size == 0)
             break;
-        size_t size = done == most ? rest.size : field_size(m, rest, separator, side);
+        size_t size = done == most ? rest.size : bytes_until_separator(m, rest, separator, side);
         gm_jj_push(m, bytes_drop(rest, BOTH - side, rest.size - size));
         if (size == rest.size)
             break;
@@ -362,7 +364,7 @@ static struct value split(struct machine *m, const struct call *c)
 
 static struct value partition(struct machine *m, const struct call *c)
 {
-    struct value s = c->self, separator = gm_jj_string(m, c->arg[0]);
+    struct value s = c->self, separator = gm_jj_string_require(m, c->arg[0]);
     if (separator.size == 0)
         gm_jj_raise(m, "empty separator");
     int64_t at = gm_jj_find(m, s, separator, c->variant);
@@ -379,23 +381,24 @@ static struct value partition(struct machine *m, const struct call *c)
 
 static struct value split_lines(struct machine *m, const struct call *c)
 {
-    return gm_jj_lines_split(m, c->self, c->arg[0].kind != MISSING && gm_jj_integer(m, c->arg[0]));
+    return gm_jj_lines_split(m, c->self,
+                             c->arg[0].kind != MISSING && gm_jj_integer_require(m, c->arg[0]));
 }
 
 static struct value join(struct machine *m, const struct call *c)
 {
-    struct value list = gm_jj_items(m, c->arg[0]);
+    struct value list = gm_jj_to_list(m, c->arg[0]);
     size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < list.size; i++) {
         gm_jj_print(m, i > 0 ? c->self : TEXT(""));
-        gm_jj_print(m, gm_jj_string(m, list.items[i]));
+        gm_jj_print(m, gm_jj_string_require(m, list.items[i]));
     }
     return gm_jj_stack_take(m, mark, STRING);
 }
 
 enum { DIGITS = 1, LETTERS = 2, SPACES = 4 };
 
-static struct value consists_of(struct machine *m, const struct call *c)
+static struct value all_chars_in_class(struct machine *m, const struct call *c)
 {
     for (size_t at = 0; at < c->self.size;) {
         uint32_t code;
@@ -428,7 +431,7 @@ const struct builtin gm_jj_string_methods[] = {
     {"rindex", find_or_raise, "_ _ _", 1, RIGHT},
     {"partition", partition, "_", 1, LEFT},
     {"rpartition", partition, "_", 1, RIGHT},
-    {"count", count, "_ _ _", 1, 0},
+    {"count", count_substring, "_ _ _", 1, 0},
     {"replace", replace, "_ _ _", 2, 0},
     {"splitlines", split_lines, "keepends", 0, 0},
     {"join", join, "_", 1, 0},
@@ -437,9 +440,9 @@ const struct builtin gm_jj_string_methods[] = {
     {"upper", change_case, "", 0, UPPER},
     {"capitalize", change_case, "", 0, CAPITALIZE},
     {"title", change_case, "", 0, TITLE_METHOD},
-    {"isdigit", consists_of, "", 0, DIGITS},
-    {"isalpha", consists_of, "", 0, LETTERS},
-    {"isalnum", consists_of, "", 0, DIGITS | LETTERS},
-    {"isspace", consists_of, "", 0, SPACES},
+    {"isdigit", all_chars_in_class, "", 0, DIGITS},
+    {"isalpha", all_chars_in_class, "", 0, LETTERS},
+    {"isalnum", all_chars_in_class, "", 0, DIGITS | LETTERS},
+    {"isspace", all_chars_in_class, "", 0, SPACES},
     {0},
 };

@@ -124,10 +124,10 @@ void gm_jj_names_bind(struct machine *m, struct scope *root);
 
 /* expression.c */
 struct node *gm_jj_node_new(struct parser *p, enum node_kind kind, struct node *a, struct node *b);
-bool gm_jj_sees(const struct parser *p, const char *word);
+bool gm_jj_next_token_is(const struct parser *p, const char *word);
 bool gm_jj_accept(struct parser *p, const char *word);
 void gm_jj_expect(struct parser *p, const char *word);
-_Noreturn void gm_jj_unexpected(struct parser *p, const char *expected);
+_Noreturn void gm_jj_raise_unexpected(struct parser *p, const char *expected);
 struct node *gm_jj_parse_name(struct parser *p);
 struct node *gm_jj_parse_expression(struct parser *p);
 /* Parses one expression, or a tuple of several separated by commas. */

@@ -30,30 +30,30 @@ struct value gm_jj_defined_require(struct machine *m, struct value v)
     gm_jj_raise(m, "'%s object' has no attribute '%.*s'", owner, SHOWN(v));
 }
 
-struct value gm_jj_string(struct machine *m, struct value v)
+struct value gm_jj_string_require(struct machine *m, struct value v)
 {
     if (gm_jj_defined_require(m, v).kind != STRING)
         gm_jj_raise(m, "expected a string, not '%s'", gm_jj_type_name(v));
     return v;
 }
 
-int64_t gm_jj_integer(struct machine *m, struct value v)
+int64_t gm_jj_integer_require(struct machine *m, struct value v)
 {
     if (!gm_jj_is_integer(gm_jj_defined_require(m, v)))
         gm_jj_raise(m, "expected an integer, not '%s'", gm_jj_type_name(v));
     return v.integer;
 }
 
-double gm_jj_real(struct machine *m, struct value v)
+double gm_jj_as_double(struct machine *m, struct value v)
 {
     if (v.kind == FLOAT)
         return v.real;
-    if (gm_jj_integer(m, v) > 1LL << 53 || v.integer < -(1LL << 53))
+    if (gm_jj_integer_require(m, v) > 1LL << 53 || v.integer < -(1LL << 53))
         gm_jj_refuse(m, "floating-point arithmetic on an integer beyond 2**53");
     return (double)v.integer;
 }
 
-bool gm_jj_truth(struct value v)
+bool gm_jj_is_truthy(struct value v)
 {
     if (v.kind <= NONE)
         return false;
@@ -99,7 +99,7 @@ static struct value *dict_pair_find(struct machine *m, const struct dict *dict, 
     return NULL;
 }
 
-struct value gm_jj_dict(struct machine *m, enum kind kind, size_t capacity)
+struct value gm_jj_dict_new(struct machine *m, enum kind kind, size_t capacity)
 {
     struct value *pairs = gm_jj_alloc(m, 2 * capacity * sizeof *pairs);
     return (struct value){.kind = kind,
@@ -121,7 +121,7 @@ void gm_jj_dict_set(struct machine *m, struct dict *dict, struct value key, stru
     pair[1] = value;
 }
 
-static void report_read(struct machine *m, const struct dict *dict, const char *key)
+static void report_key_read(struct machine *m, const struct dict *dict, const char *key)
 {
     if (dict->origin && m->out->on_read)
         m->out->on_read(m->out->ctx, dict->origin, key);
@@ -132,13 +132,13 @@ struct value gm_jj_dict_get(struct machine *m, const struct dict *dict, struct v
     const struct value *pair = dict_pair_find(m, dict, key);
     if (!pair)
         return NOTHING;
-    report_read(m, dict, pair[0].text);
+    report_key_read(m, dict, pair[0].text);
     return pair[1];
 }
 
 const struct value *gm_jj_dict_pairs(struct machine *m, const struct dict *dict)
 {
-    report_read(m, dict, NULL);
+    report_key_read(m, dict, NULL);
     return dict->pairs;
 }
 
@@ -148,7 +148,7 @@ static int order_numbers(struct machine *m, struct value a, struct value b)
 {
     if (a.kind != FLOAT && b.kind != FLOAT)
         return (a.integer > b.integer) - (a.integer < b.integer);
-    double x = gm_jj_real(m, a), y = gm_jj_real(m, b);
+    double x = gm_jj_as_double(m, a), y = gm_jj_as_double(m, b);
     if (isnan(x) || isnan(y))
         gm_jj_refuse(m, "comparing NaN");
     return (x > y) - (x < y);
@@ -204,7 +204,7 @@ bool gm_jj_equal(struct machine *m, struct value a, struct value b)
     }
 }
 
-int gm_jj_order(struct machine *m, struct value a, struct value b)
+int gm_jj_three_way_compare(struct machine *m, struct value a, struct value b)
 {
     gm_jj_steps_charge(m, 1);
     if (gm_jj_is_number(gm_jj_defined_require(m, a)) &&
@@ -222,7 +222,7 @@ int gm_jj_order(struct machine *m, struct value a, struct value b)
     } else {
         size_t i = equal_prefix_length(m, a, b);
         gm_jj_depth_enter(m);
-        order = i < shorter ? gm_jj_order(m, a.items[i], b.items[i]) : 0;
+        order = i < shorter ? gm_jj_three_way_compare(m, a.items[i], b.items[i]) : 0;
         m->depth--;
     }
     return order ? (order > 0) - (order < 0) : (a.size > b.size) - (a.size < b.size);
@@ -240,7 +240,8 @@ void gm_jj_sort(struct machine *m, struct value *pairs, size_t count, bool rever
             for (; to < end; to++) {
                 bool swap = left == middle;
                 if (!swap && right < end)
-                    swap = gm_jj_order(m, from[2 * right], from[2 * left]) == (reverse ? 1 : -1);
+                    swap = gm_jj_three_way_compare(m, from[2 * right], from[2 * left]) ==
+                           (reverse ? 1 : -1);
                 memcpy(&pairs[2 * to], &from[2 * (swap ? right++ : left++)], 2 * sizeof *pairs);
             }
         }
@@ -252,7 +253,7 @@ void gm_jj_sort(struct machine *m, struct value *pairs, size_t count, bool rever
 bool gm_jj_contains(struct machine *m, struct value container, struct value item)
 {
     if (container.kind == STRING)
-        return gm_jj_find(m, container, gm_jj_string(m, item), LEFT) >= 0;
+        return gm_jj_find(m, container, gm_jj_string_require(m, item), LEFT) >= 0;
     if (container.kind == DICT)
         return dict_pair_find(m, container.dict, item) != NULL;
     if (container.kind == VIEW && container.of_keys)
@@ -279,19 +280,19 @@ size_t gm_jj_length(struct machine *m, struct value v)
     return v.dict->count;
 }
 
-struct value gm_jj_at(struct value sequence, size_t index)
+struct value gm_jj_item_at(struct value sequence, size_t index)
 {
     if (sequence.kind == RANGE)
         return INT_OF(sequence.range->start + (int64_t)index * sequence.range->step);
     return sequence.items[index];
 }
 
-struct value gm_jj_generator(struct machine *m, struct value list)
+struct value gm_jj_generator_new(struct machine *m, struct value list)
 {
     return (struct value){.kind = GENERATOR, .generator = NEW(m, struct generator, list)};
 }
 
-struct value gm_jj_items(struct machine *m, struct value v)
+struct value gm_jj_to_list(struct machine *m, struct value v)
 {
     size_t mark = gm_jj_stack_mark(m);
     switch (v.kind) {
@@ -317,10 +318,10 @@ struct value gm_jj_items(struct machine *m, struct value v)
         break;
     case RANGE:
         for (size_t i = 0; i < v.size; i++)
-            gm_jj_push(m, gm_jj_at(v, i));
+            gm_jj_push(m, gm_jj_item_at(v, i));
         break;
     case DICT:
-        return gm_jj_items(m, gm_jj_dict_view(m, v.dict, LEFT));
+        return gm_jj_to_list(m, gm_jj_dict_view(m, v.dict, LEFT));
     case UNDEFINED:
         break;
     case LOOP:
@@ -333,7 +334,7 @@ struct value gm_jj_items(struct machine *m, struct value v)
 
 struct value gm_jj_items_partial(struct machine *m, struct value v)
 {
-    struct value list = gm_jj_items(m, v);
+    struct value list = gm_jj_to_list(m, v);
     if (v.kind == GENERATOR && list.size > 0)
         v.generator->rest = NOTHING;
     return list;

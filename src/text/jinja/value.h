@@ -39,7 +39,7 @@ struct value {
     uint8_t owner;
     bool markup : 1;  /* For STRING: it is marked `safe`, so + escapes the other operand. */
     bool of_keys : 1; /* For VIEW: it shows the dict's keys. */
-    /* For STRING, LIST and TUPLE: gm_jj_append made it, and may extend it in place. */
+    /* For STRING, LIST and TUPLE: gm_jj_concatenate made it, and may extend it in place. */
     bool growable;
     uint32_t size; /* bytes of `text`, or items of a list, tuple, range or view */
     union {
@@ -94,7 +94,8 @@ struct machine {
 /* ---- machine.c ---- */
 
 /* Runs `work`, and catches gm_jj_fail. Its allocations stay in m->blocks, even after a failure. */
-enum gm_status gm_jj_run(struct machine *m, void (*work)(void *), void *ctx, struct gm_error *err);
+enum gm_status gm_jj_run_catching_errors(struct machine *m, void (*work)(void *), void *ctx,
+                                         struct gm_error *err);
 void gm_jj_free(struct block *blocks);
 _Noreturn void gm_jj_fail(struct machine *m, enum gm_status status, const char *format, ...)
     GM_PRINTF(3, 4);
@@ -109,9 +110,9 @@ void *gm_jj_alloc(struct machine *m, size_t size_bytes);
 #define NEW(m, type, ...)                                                                          \
     ((type *)memcpy(gm_jj_alloc(m, sizeof(type)), &(type){__VA_ARGS__}, sizeof(type)))
 /* Concatenates two strings, lists or tuples. Repeated appends to the result take linear time. */
-struct value gm_jj_append(struct machine *m, struct value a, struct value b);
+struct value gm_jj_concatenate(struct machine *m, struct value a, struct value b);
 
-void gm_jj_put(struct machine *m, const void *data, size_t size_bytes);
+void gm_jj_put_bytes(struct machine *m, const void *data, size_t size_bytes);
 /* Pops everything pushed onto the stack since `mark` (from gm_jj_stack_mark), and returns it as a
    string, list, tuple or view. */
 struct value gm_jj_stack_take(struct machine *m, size_t mark, enum kind kind);
@@ -147,12 +148,12 @@ static inline size_t gm_jj_stack_mark(const struct machine *m)
 
 static inline void gm_jj_puts(struct machine *m, const char *text)
 {
-    gm_jj_put(m, text, strlen(text));
+    gm_jj_put_bytes(m, text, strlen(text));
 }
 
 static inline void gm_jj_push(struct machine *m, struct value item)
 {
-    gm_jj_put(m, &item, sizeof item);
+    gm_jj_put_bytes(m, &item, sizeof item);
 }
 
 /* ---- value.c ---- */
@@ -187,7 +188,7 @@ static inline bool gm_jj_same_text(struct value a, struct value b)
     return a.size == b.size && memcmp(a.text, b.text, a.size) == 0;
 }
 
-static inline bool gm_jj_spells(struct value string, const char *word)
+static inline bool gm_jj_string_equals(struct value string, const char *word)
 {
     return string.size > 0 && string.text[0] == word[0] &&
            gm_jj_same_text(string, SPAN(word, strlen(word)));
@@ -197,28 +198,28 @@ const char *gm_jj_type_name(struct value v);
 struct value gm_jj_undefined(enum kind owner, struct value name);
 /* These check a value's type, and raise Python's error if it is undefined or of another type. */
 struct value gm_jj_defined_require(struct machine *m, struct value v);
-struct value gm_jj_string(struct machine *m, struct value v);
-int64_t gm_jj_integer(struct machine *m, struct value v);
-double gm_jj_real(struct machine *m, struct value v);
+struct value gm_jj_string_require(struct machine *m, struct value v);
+int64_t gm_jj_integer_require(struct machine *m, struct value v);
+double gm_jj_as_double(struct machine *m, struct value v);
 
-bool gm_jj_truth(struct value v);
+bool gm_jj_is_truthy(struct value v);
 bool gm_jj_equal(struct machine *m, struct value a, struct value b);
 /* Compares two values, and returns -1, 0 or 1. */
-int gm_jj_order(struct machine *m, struct value a, struct value b);
+int gm_jj_three_way_compare(struct machine *m, struct value a, struct value b);
 bool gm_jj_contains(struct machine *m, struct value container, struct value item);
 size_t gm_jj_length(struct machine *m, struct value v);
 /* Returns the items that iterating over `v` gives, as a list. A generator is exhausted. */
-struct value gm_jj_items(struct machine *m, struct value v);
-/* Like gm_jj_items, for a caller that may stop early. A generator is then unusable afterwards. */
+struct value gm_jj_to_list(struct machine *m, struct value v);
+/* Like gm_jj_to_list, for a caller that may stop early. A generator is then unusable afterwards. */
 struct value gm_jj_items_partial(struct machine *m, struct value v);
 /* Returns an item of a list, tuple or range. */
-struct value gm_jj_at(struct value sequence, size_t index);
-struct value gm_jj_generator(struct machine *m, struct value list);
+struct value gm_jj_item_at(struct value sequence, size_t index);
+struct value gm_jj_generator_new(struct machine *m, struct value list);
 /* Sorts pairs of a key and a value by their keys, stably and in place. */
 void gm_jj_sort(struct machine *m, struct value *pairs, size_t count, bool reverse);
 
 bool gm_jj_is_hashable(struct machine *m, struct value key);
-struct value gm_jj_dict(struct machine *m, enum kind kind, size_t capacity);
+struct value gm_jj_dict_new(struct machine *m, enum kind kind, size_t capacity);
 void gm_jj_dict_set(struct machine *m, struct dict *dict, struct value key, struct value value);
 struct value gm_jj_dict_get(struct machine *m, const struct dict *dict,
                             struct value key); /* Returns MISSING if the key is absent. */
@@ -316,8 +317,8 @@ struct function {
 extern const struct builtin gm_jj_filters[], gm_jj_tests[], gm_jj_globals[], gm_jj_string_methods[];
 
 /* Looks up a builtin by name, and returns NULL if the table has none. */
-const struct builtin *gm_jj_builtin(const struct builtin *table, struct value name);
-const struct builtin *gm_jj_method(struct machine *m, struct value object, struct value name);
+const struct builtin *gm_jj_builtin_find(const struct builtin *table, struct value name);
+const struct builtin *gm_jj_method_find(struct machine *m, struct value object, struct value name);
 struct value gm_jj_call(struct machine *m, const struct builtin *builtin, struct value self,
                         struct arguments arguments);
 struct value gm_jj_dict_view(struct machine *m, const struct dict *dict, enum side side);

@@ -20,7 +20,7 @@ static struct value import_container(struct importer *im, const json_t *json)
             items[i] = value_from_json(im, json_array_get(json, i));
         return (struct value){.kind = LIST, .size = (uint32_t)count, .items = items};
     }
-    struct value v = gm_jj_dict(im->m, DICT, count), *pair = v.dict->pairs;
+    struct value v = gm_jj_dict_new(im->m, DICT, count), *pair = v.dict->pairs;
     json_t *object = (json_t *)json; /* Casting const away is safe, as the iterators only read. */
     for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
         *pair++ = SPAN(json_object_iter_key(at), json_object_iter_key_len(at));

@@ -115,7 +115,7 @@ static void source_fini(struct source *source)
     gm_mem_free(source->numbers);
 }
 
-static enum gm_status seq_complete(struct gm_composed *out, struct gm_error *err)
+static enum gm_status default_seq_length_set(struct gm_composed *out, struct gm_error *err)
 {
     struct gm_record_sizes sizes;
     gm_buf_init(&sizes.list, SIZE_MAX);
@@ -146,24 +146,25 @@ static enum gm_status source_samples_make(struct gm_composed *out, const char *p
 
 /* ---- steps ---- */
 
-enum gm_status gm_compose_steps_place(const struct gm_sample_choice *choice,
-                                      const struct gm_batching_request *request, uint64_t steps,
-                                      struct gm_batching *batching, struct gm_dataset *out,
-                                      struct gm_error *err)
+enum gm_status gm_compose_step_batches_pack(const struct gm_sample_choice *choice,
+                                            const struct gm_batching_request *request,
+                                            uint64_t steps, struct gm_batching *batching,
+                                            struct gm_dataset *out, struct gm_error *err)
 {
     const uint32_t epochs = (uint32_t)((steps - 1) / batching->steps + 1);
     uint32_t *rows = gm_mem_new((size_t)epochs * request->count * batching->pieces, sizeof *rows);
     if (rows == NULL)
         return gm_error_no_memory_for(err, "packing the samples");
-    enum gm_status status = gm_batching_place(request, epochs, batching, rows, err);
+    enum gm_status status = gm_batching_rows_assign(request, epochs, batching, rows, err);
     if (status == GM_OK && choice != NULL)
         status = gm_batch_tasks_write(choice, batching, rows, steps, out, err);
     gm_mem_free(rows);
     return status;
 }
 
-static enum gm_status training_place(struct gm_composed *out, const struct gm_sample_choice *choice,
-                                     uint32_t count, struct gm_error *err)
+static enum gm_status training_batches_pack(struct gm_composed *out,
+                                            const struct gm_sample_choice *choice, uint32_t count,
+                                            struct gm_error *err)
 {
     struct gm_batching *plan = &out->batches.training;
     struct gm_batching_request request =
@@ -172,9 +173,9 @@ static enum gm_status training_place(struct gm_composed *out, const struct gm_sa
     GM_TRY(gm_batching_choose(&request, plan, err));
     const uint64_t room = gm_packed_x_words(&plan->shape) * plan->shards * plan->steps;
     const uint64_t stored = gm_u64_max(STORED_EPOCHS, STORED_TOKENS / room) * plan->steps;
-    return gm_compose_steps_place(choice, &request,
-                                  gm_u64_min(gm_job_batched_steps(out->job, plan->steps), stored),
-                                  plan, &out->dataset, err);
+    return gm_compose_step_batches_pack(
+        choice, &request, gm_u64_min(gm_job_total_step_count(out->job, plan->steps), stored), plan,
+        &out->dataset, err);
 }
 
 static enum gm_status training_pack(struct gm_composed *out, const struct source *source,
@@ -200,7 +201,7 @@ static enum gm_status training_pack(struct gm_composed *out, const struct source
         batches->shown[i].length =
             gm_samples_place(&source->samples, sequence, &batches->shown[i].first);
     }
-    return training_place(out, &choice, count, err);
+    return training_batches_pack(out, &choice, count, err);
 }
 
 static enum gm_status sources_pack(struct gm_composed *out, struct source *training,
@@ -208,8 +209,9 @@ static enum gm_status sources_pack(struct gm_composed *out, struct source *train
                                    struct gm_error *err)
 {
     struct gm_job_batches *batches = &out->batches;
-    GM_TRY(gm_compose_hold_out(out, &training->samples, files->count > 0 ? &files->samples : NULL,
-                               training->numbers, err));
+    GM_TRY(gm_compose_validation_hold_out(out, &training->samples,
+                                          files->count > 0 ? &files->samples : NULL,
+                                          training->numbers, err));
     const uint32_t held_count = (uint32_t)out->split.held_count;
     const uint32_t train_count = training->count - held_count;
     batches->validation_count = files->count > 0 ? files->count : held_count;
@@ -235,7 +237,7 @@ enum gm_status gm_compose_batches(struct gm_composed *out, const char *training_
                                   struct gm_error *err)
 {
     struct source training = {0}, files = {0};
-    GM_TRY(seq_complete(out, err));
+    GM_TRY(default_seq_length_set(out, err));
     enum gm_status status =
         source_samples_make(out, training_pattern, &out->documents->training, &training, err);
     if (status == GM_OK && validation_pattern != NULL)
@@ -271,7 +273,7 @@ void gm_compose_batches_apply(struct gm_composed *out)
                                    .validation_count = out->batches.evaluation.steps};
     train->seq = out->batches.seq;
     train->shards = out->batches.training.shards;
-    train->steps = gm_job_batched_steps(out->job, out->batches.training.steps);
+    train->steps = gm_job_total_step_count(out->job, out->batches.training.steps);
     gm_job_complete(out->job, 0);
     for (uint32_t field = 0; field < GM_RECIPE_DATA_FIELDS; field++) {
         recipe->train[field] = gm_dataset_slice(&out->dataset, &split, 0, false, field, 0);
@@ -306,8 +308,8 @@ static uint32_t sizes_subsample(struct gm_buf *buffer, uint32_t seq, uint64_t *a
     return kept;
 }
 
-enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *sizes,
-                                        struct gm_error *err)
+enum gm_status gm_compose_packing_gain_estimate(struct gm_composed *out, struct gm_buf *sizes,
+                                                struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     /* The warning recommends the latest version, so the samples are packed by its rules. */
@@ -322,7 +324,7 @@ enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *
         return GM_OK;
     GM_TRY(costs_measure(out, latest, &request.costs, err));
     GM_TRY(gm_batching_choose(&request, &packed, err));
-    GM_TRY(gm_compose_steps_place(NULL, &request, 1, &packed, NULL, err));
+    GM_TRY(gm_compose_step_batches_pack(NULL, &request, 1, &packed, NULL, err));
     const struct gm_batching row = {
         .steps = 1,
         .shards = 1,

@@ -21,16 +21,17 @@ struct gm_batching_request gm_compose_batching_request(const struct gm_job *job,
                                                        uint64_t count);
 /* Assigns the samples to rows, which completes the shape in `batching`. Unless `choice` is NULL, it
    also writes the packed steps to `out`. */
-enum gm_status gm_compose_steps_place(const struct gm_sample_choice *choice,
-                                      const struct gm_batching_request *request, uint64_t steps,
-                                      struct gm_batching *batching, struct gm_dataset *out,
-                                      struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_compose_step_batches_pack(const struct gm_sample_choice *choice,
+                                            const struct gm_batching_request *request,
+                                            uint64_t steps, struct gm_batching *batching,
+                                            struct gm_dataset *out,
+                                            struct gm_error *err) GM_MUST_USE;
 
 /* Sets `upgrade_gain`, the speedup that packing would bring, for a job that does not pack its
    steps. The dataset must have been read. `sizes` is the list of its struct gm_record_sizes, and is
    overwritten. */
-enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *sizes,
-                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_compose_packing_gain_estimate(struct gm_composed *out, struct gm_buf *sizes,
+                                                struct gm_error *err) GM_MUST_USE;
 
 enum gm_status gm_compose_batches_copy(struct gm_composed *out, const struct gm_composed *like,
                                        struct gm_error *err) GM_MUST_USE;

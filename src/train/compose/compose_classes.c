@@ -28,7 +28,7 @@ static void class_add(struct gm_composed *out, struct gm_length_class entry,
 
 /* Collects the sizes from which the classes' shapes are derived. If the job file sets the shards, a
    task may not grow beyond the size that they imply. */
-static struct gm_grpo_sizes sizes_measure(const struct gm_composed *composed)
+static struct gm_grpo_sizes grpo_sizes_measure(const struct gm_composed *composed)
 {
     const struct gm_job *job = composed->job;
     const struct gm_job_prompts *prompts = composed->prompts;
@@ -72,7 +72,7 @@ static bool has_shape(const struct gm_recipe *recipe, const struct gm_packed_sha
 /* Returns how many shards of the newest class fit into a feed, the data that a buyer uploads for
    one step. The limit also applies to local jobs, since where a job runs must not change its
    weights. */
-static uint64_t shards_fitting(const struct gm_recipe *recipe)
+static uint64_t shards_per_feed_max(const struct gm_recipe *recipe)
 {
     const struct gm_feed plain = {.shard_count = recipe->shard_count,
                                   .rollout_count = recipe->shard_count},
@@ -85,8 +85,9 @@ static uint64_t shards_fitting(const struct gm_recipe *recipe)
 
 /* Adds the shape as a length class if it saves enough FLOPs on the completions that it is made
    for. */
-static enum gm_status shape_try(struct gm_composed *out, const struct gm_grpo_shape *shape,
-                                uint32_t task_tokens, struct gm_error *err)
+static enum gm_status class_add_if_cheaper(struct gm_composed *out,
+                                           const struct gm_grpo_shape *shape, uint32_t task_tokens,
+                                           struct gm_error *err)
 {
     struct gm_recipe *recipe = &out->recipe;
     const struct gm_program *plain = out->programs.gradient;
@@ -96,8 +97,8 @@ static enum gm_status shape_try(struct gm_composed *out, const struct gm_grpo_sh
     gm_program_profile_set(program, recipe->profile);
     class_add(out, (struct gm_length_class){.shape = shape->packed}, program);
     struct gm_length_class *entry = &recipe->classes[recipe->class_count - 1];
-    entry->shards_max =
-        (uint32_t)gm_u64_min(gm_feed_shards_max(recipe, plain, program), shards_fitting(recipe));
+    entry->shards_max = (uint32_t)gm_u64_min(gm_feed_shards_max(recipe, plain, program),
+                                             shards_per_feed_max(recipe));
     if (entry->shards_max == 0 ||
         gm_program_flops(program) >
             sharing_flops_max((wide)gm_program_flops(plain) * shape->tokens / task_tokens)) {
@@ -110,11 +111,11 @@ static enum gm_status shape_try(struct gm_composed *out, const struct gm_grpo_sh
 
 static enum gm_status update_classes_add(struct gm_composed *out, struct gm_error *err)
 {
-    const struct gm_grpo_sizes sizes = sizes_measure(out);
+    const struct gm_grpo_sizes sizes = grpo_sizes_measure(out);
     for (uint32_t number = 0; number < GM_GRPO_SHAPES; number++) {
         const struct gm_grpo_shape shape = gm_grpo_shape_make(&sizes, number);
         if (!has_shape(&out->recipe, &shape.packed))
-            GM_TRY(shape_try(out, &shape, sizes.task_tokens, err));
+            GM_TRY(class_add_if_cheaper(out, &shape, sizes.task_tokens, err));
     }
     return GM_OK;
 }
@@ -130,7 +131,7 @@ enum {
 /* Returns the next class length in 16, 24, 32, 48, 64, ..., or with `coarse` the next power of two.
    The lengths do not depend on the job's token limit, so neither does the pay for a shorter
    completion. */
-static uint64_t length_after(uint64_t length, bool coarse)
+static uint64_t next_class_length(uint64_t length, bool coarse)
 {
     return coarse ? 2 * length : length % 3 == 0 ? length / 3 * 4 : length / 2 * 3;
 }
@@ -141,7 +142,8 @@ static uint32_t lengths_list(uint32_t shortest_prompt, uint32_t seq, bool coarse
                              uint32_t out[static CHECK_CLASSES])
 {
     uint32_t count = 0;
-    for (uint64_t length = CHECK_LENGTH_MIN; length < seq; length = length_after(length, coarse)) {
+    for (uint64_t length = CHECK_LENGTH_MIN; length < seq;
+         length = next_class_length(length, coarse)) {
         if (length >= shortest_prompt)
             out[count++ % CHECK_CLASSES] = (uint32_t)length;
     }

@@ -52,7 +52,7 @@ enum gm_status gm_compose_files_open(const struct gm_job *job, struct gm_model_f
     char *template = job->chat_template != NULL ? gm_job_path(job, job->chat_template) : NULL;
     if (job->chat_template != NULL && template == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const enum gm_status status = gm_model_files_open_with(
+    const enum gm_status status = gm_model_files_open_adapted(
         job->base, job->tokenizer_from ? job->from : NULL, template, out, err);
     gm_mem_free(template);
     return status;
@@ -81,9 +81,9 @@ static void tokenizer_inherit(struct gm_job *job, uint32_t vocab)
     const bool of_base = gm_compose_files_open(job, &base, NULL) == GM_OK;
     job->tokenizer_from = true;
     enum gm_status status = gm_compose_files_open(job, &own, &why);
-    if (status == GM_OK && gm_tokenizer_vocab(own.tokenizer) > vocab)
+    if (status == GM_OK && gm_tokenizer_vocab_size(own.tokenizer) > vocab)
         status = gm_error_set(&why, GM_INVALID, "it has %u tokens, the model only %u",
-                              gm_tokenizer_vocab(own.tokenizer), vocab);
+                              gm_tokenizer_vocab_size(own.tokenizer), vocab);
     job->tokenizer_from = status == GM_OK && (!of_base || gm_model_files_differ(&own, &base));
     if (job->tokenizer_from && of_base)
         gm_warn(&job->warnings, "the tokenizer of %s is used, which differs from the base's",
@@ -103,7 +103,7 @@ static enum gm_status template_compare(struct gm_job *job, struct gm_error *err)
     struct gm_model_files given = {0}, before = {0};
     enum gm_status status = GM_OK;
     if (gm_compose_files_open(job, &given, NULL) == GM_OK &&
-        gm_model_files_open_with(job->base, job->from, NULL, &before, NULL) == GM_OK &&
+        gm_model_files_open_adapted(job->base, job->from, NULL, &before, NULL) == GM_OK &&
         json_object_size(before.templates) > 0 &&
         !json_equal(json_object_get(given.templates, "default"),
                     json_object_get(before.templates, "default"))) {
@@ -157,9 +157,9 @@ static enum gm_status columns_check(const struct gm_job *job, struct gm_error *e
     return GM_OK;
 }
 
-enum gm_status gm_compose_rules_open(const struct gm_composed *composed, bool validation,
-                                     struct gm_model_files *files, struct gm_text_rules *out,
-                                     struct gm_error *err)
+enum gm_status gm_compose_text_rules_open(const struct gm_composed *composed, bool validation,
+                                          struct gm_model_files *files, struct gm_text_rules *out,
+                                          struct gm_error *err)
 {
     const struct gm_job *job = composed->job;
     GM_TRY(columns_check(job, err));
@@ -179,7 +179,7 @@ enum gm_status gm_compose_rules_open(const struct gm_composed *composed, bool va
                                .thread_count = job->source.thread_count,
                                .validation = validation,
                                .as_released = job->source.as_released};
-    const uint32_t vocab = gm_tokenizer_vocab(files->tokenizer);
+    const uint32_t vocab = gm_tokenizer_vocab_size(files->tokenizer);
     if (vocab <= out->vocab)
         return GM_OK;
     gm_model_files_close(files);
@@ -221,7 +221,7 @@ static enum gm_status files_import(struct gm_composed *out, const struct paths *
         return gm_dataset_import_tokens(out->store, path, &needs, dataset, err);
     struct gm_model_files files = {0};
     struct gm_text_rules rules;
-    GM_TRY(gm_compose_rules_open(out, validation, &files, &rules, err));
+    GM_TRY(gm_compose_text_rules_open(out, validation, &files, &rules, err));
     rules.sizes = sizes;
     const enum gm_status status =
         gm_documents_import(out->store, path, &rules, &out->text, digests, dataset, err);
@@ -258,7 +258,7 @@ static enum gm_status held_out_tail_check(struct gm_composed *out, const struct 
                                           uint64_t count, struct gm_error *err)
 {
     bool differs;
-    GM_TRY(gm_held_out_differs(samples, count, &differs, err));
+    GM_TRY(gm_held_out_distribution_differs(samples, count, &differs, err));
     out->text.unlike_tail = differs ? count : 0;
     return GM_OK;
 }
@@ -272,7 +272,7 @@ static enum gm_status rows_hold_out(struct gm_composed *out, const bool *held, s
         return GM_OK;
     if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
         return job->traits->keeps_repeats_together
-                   ? gm_held_out_move(&out->dataset, held, err)
+                   ? gm_held_out_rows_move(&out->dataset, held, err)
                    : gm_held_out_draw(&out->dataset, count, job->train.seed, err);
     if (job->data.held_out == GM_HELD_OUT_TAIL && job->data.kind == GM_DATA_TEXT)
         return held_out_tail_check(out, &(struct gm_samples){.data = out->dataset}, count, err);
@@ -290,7 +290,7 @@ static enum gm_status rows_split(struct gm_composed *out, const struct gm_datase
     if (out->dataset.field_count == 1)
         return GM_OK;
     enum gm_status status =
-        gm_compose_samples_mark(out, &training, apart ? &files : NULL, &held, err);
+        gm_compose_held_out_samples_mark(out, &training, apart ? &files : NULL, &held, err);
     if (status == GM_OK)
         status = rows_hold_out(out, held, err);
     gm_mem_free(held);
@@ -334,10 +334,11 @@ static enum gm_status samples_pack(struct gm_composed *out, const struct gm_samp
         out->text.packed += !held[i];
         out->text.packed_tokens += held[i] ? 0 : gm_samples_place(samples, i, &first);
     }
-    GM_TRY(gm_packing_write(samples, held, false, seq, &out->dataset, err));
+    GM_TRY(gm_packing_rows_write(samples, held, false, seq, &out->dataset, err));
     if (files != NULL)
-        return gm_packing_write(files, held + count, true, seq, validation, err);
-    return held_count > 0 ? gm_packing_write(samples, held, true, seq, validation, err) : GM_OK;
+        return gm_packing_rows_write(files, held + count, true, seq, validation, err);
+    return held_count > 0 ? gm_packing_rows_write(samples, held, true, seq, validation, err)
+                          : GM_OK;
 }
 
 static enum gm_status packed_import(struct gm_composed *out, const struct paths *paths,
@@ -354,7 +355,7 @@ static enum gm_status packed_import(struct gm_composed *out, const struct paths 
         status =
             gm_documents_cut(&read->validation, seq, paths->validation, &out->text, files, err);
     if (status == GM_OK)
-        status = gm_compose_samples_mark(out, &samples, files, &held, err);
+        status = gm_compose_held_out_samples_mark(out, &samples, files, &held, err);
     if (status == GM_OK)
         status = samples_pack(out, &samples, files, held, validation, err);
     gm_mem_free(held);
@@ -367,9 +368,9 @@ static enum gm_status packed_import(struct gm_composed *out, const struct paths 
 
 /* Imports the training and validation data. `validation` stays empty if its samples are the last
    ones of the dataset. */
-static enum gm_status parts_import(struct gm_composed *out, const struct paths *paths,
-                                   struct gm_record_sizes *sizes, struct gm_dataset *validation,
-                                   struct gm_error *err)
+static enum gm_status data_splits_import(struct gm_composed *out, const struct paths *paths,
+                                         struct gm_record_sizes *sizes,
+                                         struct gm_dataset *validation, struct gm_error *err)
 {
     if (out->job->data.batched || out->job->data.packing)
         GM_TRY(gm_compose_documents_read(out, paths->training, paths->validation, err));
@@ -390,10 +391,10 @@ static enum gm_status data_import(struct gm_composed *out, const struct paths *p
         GM_TRY(gm_dataset_files_apart(paths->training, paths->validation, err));
     struct gm_record_sizes sizes;
     gm_buf_init(&sizes.list, SIZE_MAX);
-    enum gm_status status = parts_import(out, paths, &sizes, &validation, err);
+    enum gm_status status = data_splits_import(out, paths, &sizes, &validation, err);
     /* The estimate is only advice, so its failure does not fail the job. */
     if (status == GM_OK && !out->job->traits->packs_steps && out->job->data.kind == GM_DATA_TEXT &&
-        gm_compose_gain_estimate(out, &sizes.list, NULL) != GM_OK)
+        gm_compose_packing_gain_estimate(out, &sizes.list, NULL) != GM_OK)
         out->upgrade_gain = 0;
     gm_buf_fini(&sizes.list);
     for (uint32_t i = 0; i < validation.field_count; i++)
@@ -513,7 +514,7 @@ static enum gm_status slices_fill(struct gm_composed *out, const struct gm_split
             gm_dataset_slice(&out->dataset, split, seq, evaluates, field, train->seed);
     }
     recipe->evaluate_every = evaluates ? (uint32_t)train->eval_every : 0;
-    return evaluates ? gm_compose_evaluation_rows(out, split->validation_count, err) : GM_OK;
+    return evaluates ? gm_compose_evaluation_rows_split(out, split->validation_count, err) : GM_OK;
 }
 
 enum gm_status gm_compose_split(struct gm_composed *out, struct gm_error *err)

@@ -20,9 +20,9 @@ struct gm_record_defaults gm_compose_record_defaults(const struct gm_job *job);
 enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
 /* Gets the rules by which the job tokenizes text. They point into `files`, which the caller closes
    after success. */
-enum gm_status gm_compose_rules_open(const struct gm_composed *composed, bool validation,
-                                     struct gm_model_files *files, struct gm_text_rules *out,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_compose_text_rules_open(const struct gm_composed *composed, bool validation,
+                                          struct gm_model_files *files, struct gm_text_rules *out,
+                                          struct gm_error *err) GM_MUST_USE;
 /* Completes the job's settings that depend on the number of samples, and fills the recipe's dataset
    slices. */
 enum gm_status gm_compose_split(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;

@@ -17,7 +17,7 @@ static enum gm_status documents_read(const struct gm_composed *composed, const c
 {
     struct gm_model_files files;
     struct gm_text_rules rules;
-    GM_TRY(gm_compose_rules_open(composed, validation, &files, &rules, err));
+    GM_TRY(gm_compose_text_rules_open(composed, validation, &files, &rules, err));
     if (composed->documents->training.seq_max != 0)
         rules.seq = composed->documents->training.seq_max;
     else if (composed->job->data.batched && composed->job->train.seq_open)

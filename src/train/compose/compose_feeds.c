@@ -9,7 +9,7 @@
 
 /* Reports that the job has too many steps for a broker, and suggests settings that fit. They
    include "eval_every", since a shorter job may be evaluated more often by default. */
-static enum gm_status steps_refuse(const struct gm_composed *out, struct gm_error *err)
+static enum gm_status too_many_steps_error(const struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     const struct gm_job_train *train = &job->train;
@@ -48,7 +48,7 @@ enum gm_status gm_compose_feed_count(struct gm_composed *out, struct gm_error *e
     const struct gm_rollout_schedule schedule = gm_composed_schedule(out);
     if (!out->job->grpo.only_answers)
         out->recipe.step_count = (uint32_t)gm_u64_min(gm_rollout_feed_count(&schedule), UINT32_MAX);
-    return out->recipe.step_count > GM_FEED_STEPS_MAX ? steps_refuse(out, err) : GM_OK;
+    return out->recipe.step_count > GM_FEED_STEPS_MAX ? too_many_steps_error(out, err) : GM_OK;
 }
 
 /* Measures the FLOPs of one row's forward pass. The whole price of a row is roughly proportional to

@@ -31,7 +31,7 @@ static enum gm_prompt_rules prompt_rules_choose(const struct gm_job *job)
 {
     char *record = job->grpo.record != NULL ? gm_job_path(job, job->grpo.record) : NULL;
     const bool uncorrected =
-        job->source.uncorrected_prompts || gm_reward_record_is_uncorrected(record);
+        job->source.uncorrected_prompts || gm_reward_file_is_old_format(record);
     gm_mem_free(record);
     return job->traits->reads_prompts_as_records ? GM_PROMPTS_VERSION_2
            : uncorrected                         ? GM_PROMPTS_UNCORRECTED
@@ -72,8 +72,8 @@ static enum gm_status files_read(struct gm_job_prompts *prompts,
 }
 
 /* Marks the prompts that are held out. `digests` and `held` must have room for all prompts. */
-static enum gm_status prompts_mark(struct gm_composed *out, uint64_t *digests, bool *held,
-                                   struct gm_error *err)
+static enum gm_status held_out_prompts_mark(struct gm_composed *out, uint64_t *digests, bool *held,
+                                            struct gm_error *err)
 {
     const struct gm_prompts *read = &out->prompts->read;
     const size_t count = gm_prompts_count(read), first = out->prompts->validation_first;
@@ -84,7 +84,7 @@ static enum gm_status prompts_mark(struct gm_composed *out, uint64_t *digests, b
         digests[i] = gm_load_u64(hash.bytes);
     }
     const struct gm_split_samples all = {digests, first > 0 ? first : count, count, count};
-    return gm_compose_split_mark(out, &all, held, err);
+    return gm_compose_held_out_mark(out, &all, held, err);
 }
 
 static enum gm_status prompts_split(struct gm_composed *out, bool skips, struct gm_error *err)
@@ -97,7 +97,7 @@ static enum gm_status prompts_split(struct gm_composed *out, bool skips, struct 
     bool *held = gm_mem_new(count, sizeof *held);
     const struct gm_prompt_split_rules rules = {held, skips && job->train.seq == 0};
     enum gm_status status = digests != NULL && held != NULL
-                                ? prompts_mark(out, digests, held, err)
+                                ? held_out_prompts_mark(out, digests, held, err)
                                 : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (status == GM_OK)
         status = gm_prompt_split_make(&prompts->read, &rules, &prompts->split, err);
@@ -121,13 +121,13 @@ static bool prompt_is_plain(const struct gm_job_prompts *prompts, size_t index)
     const struct gm_tokenizer *tokenizer = prompts->speech.voice.tokenizer;
     const struct gm_decode_request prompt = gm_prompts_request(&prompts->read, index, 0, 0, 0);
     for (uint32_t i = 1; tokenizer != NULL && i < prompt.count; i++) {
-        if (gm_tokenizer_special(tokenizer, prompt.tokens[i]))
+        if (gm_tokenizer_is_special(tokenizer, prompt.tokens[i]))
             return false;
     }
     return !gm_prompts_at(&prompts->read, index)->chat;
 }
 
-static void prompting_note(struct gm_composed *out)
+static void prompt_settings_tally(struct gm_composed *out)
 {
     const struct gm_prompts *prompts = &out->prompts->read;
     struct gm_prompting_tally tally = {0};
@@ -152,11 +152,11 @@ static void prompt_stats_record(struct gm_composed *out)
     facts->tokens = prompts->tokens.size_bytes / sizeof(uint32_t);
     facts->dropped = out->prompts->split.skipped_count;
     facts->turn_end = prompts->turn_end;
-    prompting_note(out);
+    prompt_settings_tally(out);
     if (prompts->turn_end >= out->model->vocab || out->job->grpo.only_answers)
         return;
     const struct gm_bytes name =
-        gm_tokenizer_text(out->prompts->speech.voice.tokenizer, prompts->turn_end);
+        gm_tokenizer_token_text(out->prompts->speech.voice.tokenizer, prompts->turn_end);
     struct gm_text_mark *mark = &facts->marks[facts->mark_count++];
     mark->id = prompts->turn_end;
     (void)snprintf(mark->name, sizeof mark->name, "%.*s", (int)name.size_bytes,

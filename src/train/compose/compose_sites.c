@@ -68,21 +68,21 @@ static void site_slice(const struct gm_card *card, uint64_t seq,
                        struct gm_slice out[GM_RECIPE_DATA_FIELDS])
 {
     struct gm_card read = *card;
-    const uint64_t tokens[2] = {gm_card_people(card), seq};
+    const uint64_t tokens[2] = {gm_card_people_count(card), seq};
     if (card->text)
         read.x = read.y = gm_tensor_desc_make(GM_DTYPE_U32, 2, tokens);
     for (int i = 0; i < GM_RECIPE_DATA_FIELDS; i++)
         out[i] = (struct gm_slice){.kind = GM_SLICE_ROWS,
                                    .root = gm_card_root(card),
                                    .desc = i == 0 ? read.x : read.y,
-                                   .samples_total = gm_card_people(card),
+                                   .samples_total = gm_card_people_count(card),
                                    .count = 1};
 }
 
 /* Records the site's key for secure aggregation. The job and the site must agree on whether to use
    it, since it then applies to every round. */
-static enum gm_status site_key_take(struct gm_recipe *recipe, const struct gm_card *card,
-                                    struct gm_error *err)
+static enum gm_status site_key_record(struct gm_recipe *recipe, const struct gm_card *card,
+                                      struct gm_error *err)
 {
     if (card->hides != (recipe->keys != NULL))
         return gm_error_set(err, GM_INVALID,
@@ -108,10 +108,10 @@ static enum gm_status site_add(struct gm_recipe *recipe, const struct gm_card *c
                                 i + 1);
     }
     recipe->sites[recipe->site_count] = root;
-    return site_key_take(recipe, card, err);
+    return site_key_record(recipe, card, err);
 }
 
-static enum gm_status sites_take(struct gm_composed *out, struct gm_error *err)
+static enum gm_status recipe_sites_add(struct gm_composed *out, struct gm_error *err)
 {
     struct gm_recipe *recipe = &out->recipe;
     const json_t *sets = out->job->data.sets;
@@ -177,7 +177,7 @@ static enum gm_status template_check(struct gm_composed *out, struct gm_error *e
     char *path = job->chat_template != NULL ? gm_job_path(job, job->chat_template) : NULL;
     if (job->chat_template != NULL && path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const enum gm_status status = gm_model_files_open_with(job->base, NULL, path, &files, &why);
+    const enum gm_status status = gm_model_files_open_adapted(job->base, NULL, path, &files, &why);
     const bool built_in = files.chat != NULL;
     gm_mem_free(path);
     gm_model_files_close(&files);
@@ -200,7 +200,7 @@ static enum gm_status template_check(struct gm_composed *out, struct gm_error *e
 
 /* Imports the buyer's own data, which is used only for evaluations. They read all of it, up to
    "eval_batches" batches. */
-static enum gm_status evaluation_take(struct gm_composed *out, struct gm_error *err)
+static enum gm_status evaluation_data_import(struct gm_composed *out, struct gm_error *err)
 {
     struct gm_recipe *recipe = &out->recipe;
     const struct gm_job_train *train = &out->job->train;
@@ -222,7 +222,7 @@ static enum gm_status evaluation_take(struct gm_composed *out, struct gm_error *
 
 enum gm_status gm_compose_sites(struct gm_composed *out, struct gm_error *err)
 {
-    GM_TRY(sites_take(out, err));
-    GM_TRY(evaluation_take(out, err));
+    GM_TRY(recipe_sites_add(out, err));
+    GM_TRY(evaluation_data_import(out, err));
     return out->recipe.texts && out->job->base != NULL ? template_check(out, err) : GM_OK;
 }

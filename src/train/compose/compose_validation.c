@@ -56,8 +56,8 @@ static enum gm_status held_out_share_mark(const struct gm_job *job,
     return GM_OK;
 }
 
-enum gm_status gm_compose_split_mark(struct gm_composed *out, const struct gm_split_samples *all,
-                                     bool *held, struct gm_error *err)
+enum gm_status gm_compose_held_out_mark(struct gm_composed *out, const struct gm_split_samples *all,
+                                        bool *held, struct gm_error *err)
 {
     GM_TRY(held_out_share_mark(out->job, all, held, err));
     memset(held + all->count, true, all->end - all->count);
@@ -69,7 +69,7 @@ enum gm_status gm_compose_split_mark(struct gm_composed *out, const struct gm_sp
 
 /* Returns the index of the longest sample, which stays in training. If it were held out, an
    evaluation could need longer rows than any training step has. */
-static uint64_t longest_find(const struct gm_samples *samples, uint32_t sides)
+static uint64_t longest_sample_find(const struct gm_samples *samples, uint32_t sides)
 {
     uint64_t longest = UINT64_MAX, most = 0;
     for (uint64_t i = 0; samples->sequences.size_bytes > 0 && i < gm_samples_count(samples);
@@ -83,9 +83,10 @@ static uint64_t longest_find(const struct gm_samples *samples, uint32_t sides)
     return longest;
 }
 
-enum gm_status gm_compose_samples_mark(struct gm_composed *out, const struct gm_samples *training,
-                                       const struct gm_samples *files, bool **held,
-                                       struct gm_error *err)
+enum gm_status gm_compose_held_out_samples_mark(struct gm_composed *out,
+                                                const struct gm_samples *training,
+                                                const struct gm_samples *files, bool **held,
+                                                struct gm_error *err)
 {
     const uint32_t sides = sequences_per_sample(out->job);
     const uint64_t count = gm_samples_count(training) / sides;
@@ -97,9 +98,9 @@ enum gm_status gm_compose_samples_mark(struct gm_composed *out, const struct gm_
                                 : gm_error_no_memory_for(err, "the validation samples");
     if (status == GM_OK && files != NULL)
         status = gm_samples_digest(files, sides, digests + count, err);
-    const struct gm_split_samples all = {digests, count, end, longest_find(training, sides)};
+    const struct gm_split_samples all = {digests, count, end, longest_sample_find(training, sides)};
     if (status == GM_OK)
-        status = gm_compose_split_mark(out, &all, *held, err);
+        status = gm_compose_held_out_mark(out, &all, *held, err);
     gm_mem_free(digests);
     return status;
 }
@@ -129,13 +130,15 @@ enum gm_status gm_compose_joined_repeats_check(struct gm_composed *out,
     return GM_OK;
 }
 
-enum gm_status gm_compose_hold_out(struct gm_composed *out, const struct gm_samples *training,
-                                   const struct gm_samples *files, uint32_t *numbers,
-                                   struct gm_error *err)
+enum gm_status gm_compose_validation_hold_out(struct gm_composed *out,
+                                              const struct gm_samples *training,
+                                              const struct gm_samples *files, uint32_t *numbers,
+                                              struct gm_error *err)
 {
     const uint32_t count = (uint32_t)(gm_samples_count(training) / sequences_per_sample(out->job));
     bool *held;
-    const enum gm_status status = gm_compose_samples_mark(out, training, files, &held, err);
+    const enum gm_status status =
+        gm_compose_held_out_samples_mark(out, training, files, &held, err);
     uint32_t next[2] = {0, count - (uint32_t)out->split.held_count};
     for (uint32_t i = 0; status == GM_OK && i < count; i++)
         numbers[next[held[i]]++] = i;
@@ -187,14 +190,15 @@ static double task_flops(const struct gm_batching *plan, const struct gm_batchin
 
 /* Lowers the request's batch until its tasks are about as large as gradient tasks. Only a
    validation file can have a sample that is too long for that. */
-static enum gm_status batch_fit(const struct gm_job_batches *batches,
-                                struct gm_batching_request *request, struct gm_error *err)
+static enum gm_status evaluation_batch_shrink(const struct gm_job_batches *batches,
+                                              struct gm_batching_request *request,
+                                              struct gm_error *err)
 {
     const double most = TASK_GROWTH * task_flops(&batches->training, &batches->costs);
     while (request->batch > 1) {
         struct gm_batching plan;
         GM_TRY(gm_batching_choose(request, &plan, err));
-        GM_TRY(gm_compose_steps_place(NULL, request, plan.steps, &plan, NULL, err));
+        GM_TRY(gm_compose_step_batches_pack(NULL, request, plan.steps, &plan, NULL, err));
         const double share = most / task_flops(&plan, &batches->costs);
         if (share >= 1)
             break;
@@ -205,8 +209,9 @@ static enum gm_status batch_fit(const struct gm_job_batches *batches,
 
 /* Packs the first evaluated_count() validation samples. The packer treats an evaluation as one
    epoch, and its tasks as steps of one shard each. */
-static enum gm_status evaluation_place(struct gm_composed *out, struct gm_sample_choice *choice,
-                                       struct gm_dataset *validation, struct gm_error *err)
+static enum gm_status evaluation_batches_pack(struct gm_composed *out,
+                                              struct gm_sample_choice *choice,
+                                              struct gm_dataset *validation, struct gm_error *err)
 {
     struct gm_job_batches *batches = &out->batches;
     struct gm_batching *plan = &batches->evaluation;
@@ -219,11 +224,11 @@ static enum gm_status evaluation_place(struct gm_composed *out, struct gm_sample
     if (out->job->traits->evaluates_in_tasks) {
         const uint64_t tasks = (uint64_t)batches->training.steps * batches->training.shards;
         request.batch = (uint32_t)gm_u64_min(request.batch, (out->text.packed - 1) / tasks + 1);
-        GM_TRY(batch_fit(batches, &request, err));
+        GM_TRY(evaluation_batch_shrink(batches, &request, err));
     }
     GM_TRY(gm_batching_choose(&request, plan, err));
     GM_TRY(tasks_check(out->job, plan->steps, choice->count, err));
-    return gm_compose_steps_place(choice, &request, plan->steps, plan, validation, err);
+    return gm_compose_step_batches_pack(choice, &request, plan->steps, plan, validation, err);
 }
 
 /* The samples are shuffled by the job's seed, because a file may be sorted. */
@@ -242,7 +247,7 @@ enum gm_status gm_compose_evaluation_pack(struct gm_composed *out,
     enum gm_status status =
         gm_sample_choice_measure(&choice, out->batches.sizes + out->text.packed, err);
     if (status == GM_OK)
-        status = evaluation_place(out, &choice, validation, err);
+        status = evaluation_batches_pack(out, &choice, validation, err);
     gm_mem_free(numbers);
     return status;
 }
@@ -250,8 +255,8 @@ enum gm_status gm_compose_evaluation_pack(struct gm_composed *out,
 /* ---- rows ---- */
 
 /* A task cannot have padding rows, so the rows per task must divide the number of rows. */
-enum gm_status gm_compose_evaluation_rows(struct gm_composed *out, uint64_t validation_count,
-                                          struct gm_error *err)
+enum gm_status gm_compose_evaluation_rows_split(struct gm_composed *out, uint64_t validation_count,
+                                                struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     const struct gm_exported *graph = gm_exported_of(out->model);

@@ -22,13 +22,14 @@ struct gm_split_samples {
     uint64_t spared;
 };
 /* Sets `held` for each sample that is held out for validation, and fills `out->split`. */
-enum gm_status gm_compose_split_mark(struct gm_composed *out, const struct gm_split_samples *all,
-                                     bool *held, struct gm_error *err) GM_MUST_USE;
-/* Like gm_compose_split_mark, but computes the samples' digests itself. `files` has the samples of
-   the validation files, or is NULL. The caller frees `*held` even on failure. */
-enum gm_status gm_compose_samples_mark(struct gm_composed *out, const struct gm_samples *training,
-                                       const struct gm_samples *files, bool **held,
-                                       struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_compose_held_out_mark(struct gm_composed *out, const struct gm_split_samples *all,
+                                        bool *held, struct gm_error *err) GM_MUST_USE;
+/* Like gm_compose_held_out_mark, but computes the samples' digests itself. `files` has the samples
+   of the validation files, or is NULL. The caller frees `*held` even on failure. */
+enum gm_status gm_compose_held_out_samples_mark(struct gm_composed *out,
+                                                const struct gm_samples *training,
+                                                const struct gm_samples *files, bool **held,
+                                                struct gm_error *err) GM_MUST_USE;
 /* Checks for duplicates in a job that concatenates its documents, where equal documents no longer
    give equal rows. With validation files, it counts their documents that are also trained on.
    Otherwise it warns that duplicates may lie on both sides of the split. */
@@ -36,9 +37,10 @@ enum gm_status gm_compose_joined_repeats_check(struct gm_composed *out,
                                                const struct gm_split_samples *documents,
                                                struct gm_error *err) GM_MUST_USE;
 /* Fills `numbers` with the indexes of the training files' samples, the held-out ones last. */
-enum gm_status gm_compose_hold_out(struct gm_composed *out, const struct gm_samples *training,
-                                   const struct gm_samples *files, uint32_t *numbers,
-                                   struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_compose_validation_hold_out(struct gm_composed *out,
+                                              const struct gm_samples *training,
+                                              const struct gm_samples *files, uint32_t *numbers,
+                                              struct gm_error *err) GM_MUST_USE;
 
 /* ---- evaluations ---- */
 
@@ -51,8 +53,8 @@ enum gm_status gm_compose_evaluation_pack(struct gm_composed *out,
                                           struct gm_error *err) GM_MUST_USE;
 /* Divides the evaluation of an unpacked dataset into tasks. The recipe's slices must already refer
    to the `validation_count` rows, of which there is at least one. */
-enum gm_status gm_compose_evaluation_rows(struct gm_composed *out, uint64_t validation_count,
-                                          struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_compose_evaluation_rows_split(struct gm_composed *out, uint64_t validation_count,
+                                                struct gm_error *err) GM_MUST_USE;
 /* Chooses "eval_every" for version 3, once the programs have been made. */
 void gm_compose_evaluations_space(struct gm_composed *out);
 

@@ -42,7 +42,8 @@ static void band_randomize(const struct import *import, const struct gm_tensor_b
     }
 }
 
-static enum gm_status band_put(void *ctx, const struct gm_tensor_band *band, struct gm_error *err)
+static enum gm_status tensor_band_store(void *ctx, const struct gm_tensor_band *band,
+                                        struct gm_error *err)
 {
     const struct import *import = ctx;
     if (import->weight == NULL)
@@ -69,9 +70,9 @@ static bool hub_model_find(const struct gm_job *job, const struct gm_weights *we
 
 /* Writes the model's parameters into blobs and lists their roots. If `weights` is NULL, the roots
    are placeholders. */
-static enum gm_status model_put(struct gm_composed *out, const struct gm_model *model,
-                                const struct gm_weights *weights, struct gm_hash **roots,
-                                uint32_t *count, struct gm_error *err)
+static enum gm_status model_weights_store(struct gm_composed *out, const struct gm_model *model,
+                                          const struct gm_weights *weights, struct gm_hash **roots,
+                                          uint32_t *count, struct gm_error *err)
 {
     *roots = gm_mem_new(model->param_count, sizeof **roots);
     if (*roots == NULL)
@@ -86,7 +87,8 @@ static enum gm_status model_put(struct gm_composed *out, const struct gm_model *
         struct import import = {gm_weights_start(weights, model, i), param, out->recipe.seed, i,
                                 NULL};
         GM_TRY(gm_blob_writer_new(out->store, &import.writer, err));
-        const enum gm_status status = gm_tensor_bands_visit(&param->desc, band_put, &import, err);
+        const enum gm_status status =
+            gm_tensor_bands_visit(&param->desc, tensor_band_store, &import, err);
         if (status != GM_OK) {
             gm_blob_writer_discard(import.writer);
             return status;
@@ -113,7 +115,7 @@ static enum gm_status file_open(enum gm_compose_aim aim, const struct gm_model *
 }
 
 /* Appends the initial weights to the frozen ones, since they are DPO's reference model. */
-static enum gm_status reference_append(struct gm_recipe *recipe, struct gm_error *err)
+static enum gm_status reference_weights_append(struct gm_recipe *recipe, struct gm_error *err)
 {
     const uint32_t count = recipe->frozen_count + recipe->given_count;
     struct gm_hash *roots = gm_mem_resize(recipe->frozen, count, sizeof *roots);
@@ -195,14 +197,14 @@ static enum gm_status weights_import(struct gm_composed *out, enum gm_compose_ai
     if (graph != NULL)
         GM_TRY(file_open(aim, fixed, gm_job_start_path(job), frozen, err));
     if (fixed != NULL && fixed->param_count > 0)
-        GM_TRY(model_put(out, fixed, outline ? NULL : *frozen, &recipe->frozen,
-                         &recipe->frozen_count, err));
+        GM_TRY(model_weights_store(out, fixed, outline ? NULL : *frozen, &recipe->frozen,
+                                   &recipe->frozen_count, err));
     if (!from_file && (base == NULL || !trains_base_copies(out->model)))
         return GM_OK;
     const struct gm_weights *start = from_file ? *given : *frozen;
-    GM_TRY(model_put(out, out->model, outline ? NULL : start, &recipe->given, &recipe->given_count,
-                     err));
-    return gm_job_has_reference_copy(job) ? reference_append(recipe, err) : GM_OK;
+    GM_TRY(model_weights_store(out, out->model, outline ? NULL : start, &recipe->given,
+                               &recipe->given_count, err));
+    return gm_job_has_reference_copy(job) ? reference_weights_append(recipe, err) : GM_OK;
 }
 
 enum gm_status gm_compose_weights(struct gm_composed *out, enum gm_compose_aim aim,

@@ -109,7 +109,7 @@ static void validation_warn(const struct gm_composed *composed, const struct tel
 
 /* Warns if early stopping can never trigger. The untrained weights never count as the best, so the
    patience starts at the second evaluation. */
-static void stopping_warn(const struct gm_composed *composed, const struct telling *to)
+static void early_stopping_warn(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_recipe *recipe = &composed->recipe;
     const uint64_t earliest = ((uint64_t)recipe->patience + 1) * recipe->evaluate_every;
@@ -120,7 +120,7 @@ static void stopping_warn(const struct gm_composed *composed, const struct telli
             recipe->patience, composed->job->train.eval_every);
 }
 
-static void evaluation_tell(const struct gm_composed *composed, const struct telling *to)
+static void evaluation_describe(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_recipe *recipe = &composed->recipe;
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
@@ -251,7 +251,7 @@ static void prompts_warn(const struct gm_composed *composed, const struct tellin
             prompts->positions, prompts->positions - split->longest);
 }
 
-static void coupling_warn(const struct gm_composed *composed, const struct telling *to)
+static void coupled_samples_warn(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_exported *graph = gm_exported_of(composed->model);
     const struct gm_job_train *train = &composed->job->train;
@@ -272,11 +272,11 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
     else
         lengths_warn(&composed->text, composed->job->train.seq, &to);
     validation_warn(composed, &to);
-    stopping_warn(composed, &to);
+    early_stopping_warn(composed, &to);
     rope_warn(composed, &to);
     batch_warn(composed, &to);
     upgrade_gain_warn(composed, &to);
-    coupling_warn(composed, &to);
+    coupled_samples_warn(composed, &to);
     prompting_warn(composed->job, &to);
     common_chat_settings_warn(composed, &to);
     if (composed->job->data.join == GM_JOIN_ALL)
@@ -290,7 +290,7 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
     }
 }
 
-static void prompts_tell(const struct gm_composed *composed, const struct telling *to)
+static void prompts_describe(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_prompt_split *split = &composed->prompts->split;
     const struct gm_job_grpo *grpo = &composed->job->grpo;
@@ -314,8 +314,8 @@ static void prompts_tell(const struct gm_composed *composed, const struct tellin
             composed->job->train.eval_every, gm_text_s(composed->job->train.eval_every));
 }
 
-static void sharing_tell(const struct gm_packed_shape *shape, const char *task,
-                         const struct telling *to)
+static void shared_prefixes_describe(const struct gm_packed_shape *shape, const char *task,
+                                     const struct telling *to)
 {
     /* Short rows are rounded up to whole blocks, which may leave no saving to report. */
     if (shape->distinct > 0 && shape->distinct < gm_packed_x_words(shape))
@@ -323,7 +323,7 @@ static void sharing_tell(const struct gm_packed_shape *shape, const char *task,
             shape->distinct, gm_packed_x_words(shape));
 }
 
-static void batches_tell(const struct gm_composed *composed, const struct telling *to)
+static void batches_describe(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_batching *plan = &composed->batches.training;
     const struct gm_packed_shape *shape = &plan->shape;
@@ -334,11 +334,11 @@ static void batches_tell(const struct gm_composed *composed, const struct tellin
         "padding",
         mean_samples_per_step(composed), plan->shards, gm_text_s(plan->shards), shape->rows,
         gm_text_s(shape->rows), shape->length, 100 * (1 - gm_composed_real_share(composed)));
-    sharing_tell(shape, "a shard", to);
-    sharing_tell(&composed->batches.evaluation.shape, "an evaluation's task", to);
+    shared_prefixes_describe(shape, "a shard", to);
+    shared_prefixes_describe(&composed->batches.evaluation.shape, "an evaluation's task", to);
 }
 
-static void text_tell(const struct gm_composed *composed, const struct telling *to)
+static void text_data_describe(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_text_facts *text = &composed->text;
     const uint64_t seq = composed->job->train.seq;
@@ -350,7 +350,7 @@ static void text_tell(const struct gm_composed *composed, const struct telling *
         text->documents, gm_text_s(text->documents), text->files, gm_text_s(text->files),
         text->tokens, text->targets);
     if (composed->job->data.batched) {
-        batches_tell(composed, to);
+        batches_describe(composed, to);
         return;
     }
     if (composed->job->data.packing) {
@@ -370,7 +370,7 @@ static void text_tell(const struct gm_composed *composed, const struct telling *
             samples, seq, samples - trained);
 }
 
-static void adapter_tell(const struct gm_composed *composed, const struct telling *to)
+static void adapter_describe(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_job_adapter *adapter = &composed->job->adapter;
     const struct gm_model *model = composed->model;
@@ -389,7 +389,7 @@ static void adapter_tell(const struct gm_composed *composed, const struct tellin
         gm_model_element_count(model->base));
 }
 
-static void quant_tell(const struct gm_composed *composed, const struct telling *to)
+static void quantization_describe(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_model *base = composed->model->base;
     const char *name = gm_dtype_name(base->bnb ? GM_DTYPE_NF4 : base->quantize);
@@ -447,8 +447,8 @@ void gm_composed_emulation_warn(const struct gm_recipe *recipe, bool adapter,
             devices, gm_profile_name(latest), int8);
 }
 
-static void exported_tell(const struct gm_composed *composed, const struct gm_exported *graph,
-                          const struct telling *to)
+static void exported_model_describe(const struct gm_composed *composed,
+                                    const struct gm_exported *graph, const struct telling *to)
 {
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
     char samples[LINE_SIZE] = "the sites' records";
@@ -463,7 +463,7 @@ static void exported_tell(const struct gm_composed *composed, const struct gm_ex
         say(to, "unlike in PyTorch: %s", json_string_value(json_array_get(graph->notes, i)));
 }
 
-static void job_tell(const struct gm_composed *composed, struct telling to, struct telling warn)
+static void job_describe(const struct gm_composed *composed, struct telling to, struct telling warn)
 {
     static const char *const schedules[] = {"constant", "linear decay", "cosine decay"};
     const struct gm_job_train *train = &composed->job->train;
@@ -481,20 +481,20 @@ static void job_tell(const struct gm_composed *composed, struct telling to, stru
             gm_profile_name(recipe->second_profile));
     old_profile_tell(recipe, &to);
     if (composed->prompts != NULL)
-        prompts_tell(composed, &to);
+        prompts_describe(composed, &to);
     else if (composed->job->data.kind == GM_DATA_TEXT)
-        text_tell(composed, &to);
+        text_data_describe(composed, &to);
     else if (graph != NULL)
-        exported_tell(composed, graph, &to);
+        exported_model_describe(composed, graph, &to);
     gm_composed_warn(composed, warn.say, warn.ctx);
-    evaluation_tell(composed, &to);
+    evaluation_describe(composed, &to);
     if (composed->job->base == NULL && graph == NULL)
         return;
     const struct gm_model *base = composed->model->base;
     if (base != NULL)
-        adapter_tell(composed, &to);
+        adapter_describe(composed, &to);
     if (base != NULL && gm_model_is_quantized(base))
-        quant_tell(composed, &to);
+        quantization_describe(composed, &to);
     const uint64_t batch = composed->job->data.batched
                                ? (uint64_t)llround(mean_samples_per_step(composed))
                                : train->batch;
@@ -510,7 +510,7 @@ static void job_tell(const struct gm_composed *composed, struct telling to, stru
 void gm_composed_describe(const struct gm_composed *composed,
                           void (*tell)(void *ctx, const char *line), void *ctx)
 {
-    job_tell(composed, (struct telling){tell, ctx}, (struct telling){tell, ctx});
+    job_describe(composed, (struct telling){tell, ctx}, (struct telling){tell, ctx});
 }
 
 static void warning_prefix_add(void *to, const char *line)
@@ -522,5 +522,5 @@ void gm_composed_describe_marked(const struct gm_composed *composed,
                                  void (*tell)(void *ctx, const char *line), void *ctx)
 {
     struct telling to = {tell, ctx};
-    job_tell(composed, to, (struct telling){warning_prefix_add, &to});
+    job_describe(composed, to, (struct telling){warning_prefix_add, &to});
 }

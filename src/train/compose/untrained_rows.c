@@ -36,7 +36,7 @@ static double distance(const struct head *head, const float *a, const float *b)
     return sum;
 }
 
-static enum gm_status head_sample(struct head *head, struct gm_error *err)
+static enum gm_status head_statistics_sample(struct head *head, struct gm_error *err)
 {
     for (uint64_t i = 0; i < SAMPLES; i++) {
         GM_TRY(row_read(head, i * head->rows / SAMPLES, head->row, err));
@@ -74,7 +74,7 @@ static enum gm_status special_tokens_check(const struct gm_composed *composed, s
     char kinds[256] = "", kind[GM_PARAM_NAME_MAX + 1];
     for (uint32_t i = 0; gm_adapter_linear_name_at(composed->model->base, i, kind); i++)
         (void)snprintf(kinds + strlen(kinds), sizeof kinds - strlen(kinds), "\"%.20s\", ", kind);
-    GM_TRY(head_sample(head, err));
+    GM_TRY(head_statistics_sample(head, err));
     for (uint32_t i = 0; i < composed->text.mark_count; i++) {
         const struct gm_text_mark *mark = &composed->text.marks[i];
         bool untrained;

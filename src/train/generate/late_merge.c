@@ -26,7 +26,7 @@ static bool layer_find(const struct gm_pretrained *source, uint32_t index, struc
                           .rank = source->adapted->params[a].desc.dims[0],
                           .dtype = dtype,
                           .a = a,
-                          .in_out = gm_adapter_is_in_out(source->model, param)};
+                          .in_out = gm_adapter_is_weight_transposed(source->model, param)};
     return true;
 }
 
@@ -111,8 +111,8 @@ uint32_t gm_late_merge_first(const struct gm_pretrained *source, uint64_t memory
 /* ---- programs ---- */
 
 /* Appends the node that merges the parameter, and returns its output. */
-static gm_value merge_append(const struct gm_pretrained *source, uint32_t index,
-                             struct gm_program *to)
+static gm_value lora_merge_node_append(const struct gm_pretrained *source, uint32_t index,
+                                       struct gm_program *to)
 {
     struct layer layer = {0};
     (void)layer_find(source, index, &layer);
@@ -136,7 +136,7 @@ static void nodes_copy(const struct gm_pretrained *source, const struct gm_progr
         struct gm_node node = from->nodes[n];
         for (uint32_t i = 0; i < node.input_count; i++) {
             if (map[node.inputs[i]] == GM_VALUE_NONE)
-                map[node.inputs[i]] = merge_append(source, node.inputs[i], to);
+                map[node.inputs[i]] = lora_merge_node_append(source, node.inputs[i], to);
             node.inputs[i] = map[node.inputs[i]];
         }
         for (uint32_t j = 0; j < gm_op_find(node.op)->output_count; j++) {

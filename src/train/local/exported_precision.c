@@ -99,8 +99,9 @@ static enum gm_status errors_measure(struct gm_exported_run *run, float *values,
 }
 
 /* Measures the errors on the CPU, and frees `program`. */
-static enum gm_status errors_find(const struct gm_composed *composed, struct gm_program *program,
-                                  struct comparison *c, struct gm_error *err)
+static enum gm_status gradient_errors_on_cpu(const struct gm_composed *composed,
+                                             struct gm_program *program, struct comparison *c,
+                                             struct gm_error *err)
 {
     const struct gm_device_options options = {.thread_count = composed->job->source.thread_count};
     struct gm_exported_run run = {.program = program};
@@ -150,7 +151,7 @@ enum gm_status gm_exported_precision_check(const struct gm_composed *composed, s
         gm_program_free(program);
         return status;
     }
-    GM_TRY(errors_find(composed, program, &c, err));
+    GM_TRY(gradient_errors_on_cpu(composed, program, &c, err));
     if (!(c.whole_error <= ERROR_MAX))
         gm_warn(&job->warnings,
                 "%s changes the gradient of this model's first samples by %.0f %%, so it may learn "

@@ -86,8 +86,9 @@ void gm_exported_run_unprepare(struct gm_exported_run *run)
     run->exec = NULL;
 }
 
-static enum gm_status samples_put(struct gm_exported_run *run, uint32_t input,
-                                  struct gm_slice slice, uint64_t position, struct gm_error *err)
+static enum gm_status input_samples_load(struct gm_exported_run *run, uint32_t input,
+                                         struct gm_slice slice, uint64_t position,
+                                         struct gm_error *err)
 {
     const struct gm_tensor_desc *desc = &run->program->inputs[input].desc;
     const struct gm_slice_reader reader = {run->composed->store, gm_blob_store_reader};
@@ -111,8 +112,8 @@ enum gm_status gm_exported_run_batch(struct gm_exported_run *run, const struct g
     if (run->exec == NULL)
         GM_TRY(gm_exec_new(run->device, program, program->profile, GM_TRACE_NONE, &run->exec, err));
     for (uint32_t i = 0; i < GM_EXPORTED_ARRAYS; i++)
-        GM_TRY(samples_put(run, gm_model_value_count(run->composed->model) + i, slices[i], position,
-                           err));
+        GM_TRY(input_samples_load(run, gm_model_value_count(run->composed->model) + i, slices[i],
+                                  position, err));
     return gm_exec_run(run->exec, &(struct gm_exec_args){.iterations = 1}, run->inputs,
                        run->outputs, NULL, err);
 }

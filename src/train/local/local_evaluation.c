@@ -20,7 +20,7 @@ struct results {
 /* ---- DPO's rewards ---- */
 
 /* Gives the evaluation program's memory budget to the program that also outputs DPO's rewards. */
-static void budgets_rename(struct gm_local *local)
+static void rewards_budget_assign(struct gm_local *local)
 {
     local->memory.budget.programs[GM_BUDGET_EVALUATE].name = local->rewards_name;
     gm_executor_set_budget(local->executor, &local->memory.budget);
@@ -49,7 +49,7 @@ static enum gm_status rewards_prepare(struct gm_local *local, struct gm_error *e
         return status;
     }
     local->rewards_program = program;
-    budgets_rename(local);
+    rewards_budget_assign(local);
     return GM_OK;
 }
 
@@ -137,7 +137,7 @@ enum gm_status gm_local_evaluate(struct gm_local *local, struct gm_error *err)
     const enum gm_status status = tasks_run(local, results, err);
     if (status == GM_OK) {
         local->loss_validation = gm_bits_f32(gm_evaluation_loss_bits(results->parts, count));
-        (void)gm_best_add(&local->best, local->step, local->loss_validation);
+        (void)gm_best_update_if_lower(&local->best, local->step, local->loss_validation);
         if (local->rewards_program != NULL)
             local->rewards = rewards_mean(results, count);
     }

@@ -18,7 +18,7 @@ static enum gm_status blob_read(void *store, const struct gm_hash *root, uint64_
     return gm_blob_store_read(store, root, offset_bytes, out, size_bytes, err);
 }
 
-struct gm_task_source gm_local_source(const struct gm_composed *composed)
+struct gm_task_source gm_local_task_source(const struct gm_composed *composed)
 {
     return (struct gm_task_source){
         .ctx = composed->store, .program = program_read, .read = blob_read, .data = blob_read};
@@ -28,7 +28,7 @@ enum gm_status gm_local_executor_new(const struct gm_composed *composed, struct 
                                      const struct gm_memory_budget *budget,
                                      struct gm_executor **out, struct gm_error *err)
 {
-    const struct gm_task_source source = gm_local_source(composed);
+    const struct gm_task_source source = gm_local_task_source(composed);
     GM_TRY(gm_executor_new(device, &source, false, out, err));
     gm_executor_set_alone(*out);
     gm_executor_set_budget(*out, budget);

@@ -6,7 +6,7 @@
 #include "train/compose/compose.h"
 
 /* Returns a source of task inputs that reads from the job's blob store. */
-struct gm_task_source gm_local_source(const struct gm_composed *composed);
+struct gm_task_source gm_local_task_source(const struct gm_composed *composed);
 
 enum gm_status gm_local_executor_new(const struct gm_composed *composed, struct gm_device *device,
                                      const struct gm_memory_budget *budget,

@@ -37,11 +37,11 @@ enum gm_status gm_local_memory_plan_parallel(const struct gm_composed *composed,
     return gm_job_memory_plan(&request, out, err);
 }
 
-enum gm_status gm_local_memory_least(const struct gm_composed *composed,
-                                     const struct gm_device *device, uint64_t host_bytes,
-                                     struct gm_local_memory *out, struct gm_error *err)
+enum gm_status gm_local_memory_minimum_plan(const struct gm_composed *composed,
+                                            const struct gm_device *device, uint64_t host_bytes,
+                                            struct gm_local_memory *out, struct gm_error *err)
 {
     struct gm_memory_request request = request_of(composed, device, GM_MEMORY_MAIN);
     request.host_bytes = host_bytes;
-    return gm_job_memory_least(&request, out, err);
+    return gm_job_memory_minimum_plan(&request, out, err);
 }

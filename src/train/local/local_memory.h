@@ -19,8 +19,9 @@ enum gm_status gm_local_memory_plan_parallel(const struct gm_composed *composed,
                                              struct gm_error *err) GM_MUST_USE;
 
 /* Finds the least device memory with which the job runs, given `host_bytes` of host memory. */
-enum gm_status gm_local_memory_least(const struct gm_composed *composed,
-                                     const struct gm_device *device, uint64_t host_bytes,
-                                     struct gm_local_memory *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_local_memory_minimum_plan(const struct gm_composed *composed,
+                                            const struct gm_device *device, uint64_t host_bytes,
+                                            struct gm_local_memory *out,
+                                            struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -33,8 +33,8 @@ static void devices_sort(struct gm_placement *placement)
     }
 }
 
-static enum gm_status main_choose(struct gm_placement *placement,
-                                  const struct gm_composed *composed, struct gm_error *err)
+static enum gm_status main_device_choose(struct gm_placement *placement,
+                                         const struct gm_composed *composed, struct gm_error *err)
 {
     placement->used_count = 0;
     for (uint32_t i = 0; placement->used_count == 0 && i < placement->count; i++) {
@@ -51,7 +51,7 @@ enum gm_status gm_placement_choose(struct gm_placement *placement,
                                    const struct gm_composed *composed, struct gm_error *err)
 {
     devices_sort(placement);
-    GM_TRY(main_choose(placement, composed, err));
+    GM_TRY(main_device_choose(placement, composed, err));
     for (uint32_t i = 1; placement->used_count > 0 && i < placement->count; i++) {
         struct gm_placed *placed = &placement->devices[i];
         placed->role = GM_PLACED_SPARE;

@@ -44,7 +44,8 @@ static struct gm_local_memory least_memory_with_change(const struct adviser *a,
     struct gm_composed variant;
     if (gm_compose_variant(a->job_path, a->composed, &change->job, &variant, NULL) != GM_OK)
         return memory;
-    if (gm_local_memory_least(&variant, a->device, change->host_bytes, &memory, NULL) != GM_OK)
+    if (gm_local_memory_minimum_plan(&variant, a->device, change->host_bytes, &memory, NULL) !=
+        GM_OK)
         memory.fits = false;
     gm_composed_fini(&variant);
     return memory;
@@ -57,7 +58,7 @@ static bool shard_count_is_valid(const struct gm_job_train *train, uint64_t shar
 }
 
 /* Returns the next larger number of shards that the job can have, at most its batch size. */
-static uint64_t shards_after(uint64_t shards, const struct gm_job_train *train)
+static uint64_t next_valid_shard_count(uint64_t shards, const struct gm_job_train *train)
 {
     while (shards < train->batch && !shard_count_is_valid(train, ++shards))
         continue;
@@ -93,7 +94,8 @@ static void remedy_apply(const struct adviser *a, enum remedy remedy, uint32_t d
     const struct gm_job_train *train = &a->composed->job->train;
     char text[GM_SIZE_OPTION_CHARS];
     for (uint32_t i = 0; remedy == SHARDS && i < dose; i++)
-        change->job.shards = shards_after(i == 0 ? train->shards : change->job.shards, train);
+        change->job.shards =
+            next_valid_shard_count(i == 0 ? train->shards : change->job.shards, train);
     if (remedy == EVALUATION)
         change->job.eval_batches = 1;
     if (remedy == SEQ)
@@ -135,7 +137,8 @@ static bool remedy_find(const struct adviser *a, enum remedy remedy, struct chan
 
 /* Combines remedies when none is enough alone. It starts with all at their strongest, and then
    takes back what is not needed, beginning with those that change what the model learns. */
-static bool combination_find(const struct adviser *a, const struct change *none, struct change *out)
+static bool remedy_combination_find(const struct adviser *a, const struct change *none,
+                                    struct change *out)
 {
     static const enum remedy order[] = {SEQ, QUANTIZE, HOST, EVALUATION, SHARDS};
     *out = *none;
@@ -217,7 +220,7 @@ enum gm_status gm_local_refuse_with_remedy(const char *job_path, const struct gm
         if (remedy_find(&a, remedy, &change))
             change_append(&a, &change, text);
     }
-    if (text[0] == '\0' && combination_find(&a, &none, &combination))
+    if (text[0] == '\0' && remedy_combination_find(&a, &none, &combination))
         change_append(&a, &combination, text);
     if (seq_remedy != NULL)
         gm_text_append(text, GM_ERROR_TEXT_SIZE, "; or %s", seq_remedy);

@@ -63,8 +63,8 @@ static enum owner owner_of(const struct gm_saver *saver, const char *name)
     return owner;
 }
 
-static enum gm_status name_check(const struct gm_saver *saver, const char *name,
-                                 struct gm_error *err)
+static enum gm_status foreign_folder_refuse(const struct gm_saver *saver, const char *name,
+                                            struct gm_error *err)
 {
     if (owner_of(saver, name) != STRANGER)
         return GM_OK;
@@ -198,7 +198,7 @@ static enum gm_status folder_remove(const struct gm_saver *saver, const char *na
 static enum gm_status folder_write(struct gm_saver *saver, const char *name, struct gm_error *err)
 {
     char fresh[GM_PATH_MAX], folder[GM_PATH_MAX];
-    GM_TRY(name_check(saver, name, err));
+    GM_TRY(foreign_folder_refuse(saver, name, err));
     gm_tree_remove(path_make(fresh, saver->scratch, "new"));
     GM_TRY(gm_dir_make(fresh, 0755, err));
     GM_TRY(model_write(saver, fresh, false, err));
@@ -266,7 +266,7 @@ enum gm_status gm_saver_result_write(struct gm_saver *saver, struct gm_hash *par
 /* ---- what earlier runs have left ---- */
 
 /* Returns the highest N, up to `most`, for which a checkpoint-N exists, or 0. */
-static uint32_t newest_find(const struct gm_saver *saver, uint32_t most)
+static uint32_t newest_checkpoint_find(const struct gm_saver *saver, uint32_t most)
 {
     uint32_t newest = 0;
     struct gm_names names;
@@ -281,7 +281,7 @@ static uint32_t newest_find(const struct gm_saver *saver, uint32_t most)
 
 uint32_t gm_saver_newest_step(const struct gm_saver *saver)
 {
-    return newest_find(saver, UINT32_MAX);
+    return newest_checkpoint_find(saver, UINT32_MAX);
 }
 
 /* Returns whether gm_saver_clear would remove the file `name` in `folder`, or, if `name` is NULL,
@@ -332,7 +332,7 @@ enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *
                             "another --out",
                             saver->out, input);
     for (uint32_t step = gm_saver_newest_step(saver); step != 0;
-         step = newest_find(saver, step - 1))
+         step = newest_checkpoint_find(saver, step - 1))
         GM_TRY(own_folder_remove(saver, checkpoint_name(name, step), err));
     GM_TRY(own_folder_remove(saver, "best", err));
     return gm_result_files_remove(saver->out, saver->local->composed->job->base, kept, err);
@@ -342,18 +342,19 @@ enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *
 
 /* Checks that no foreign folder has the name of a checkpoint, so that the job fails before it
    trains rather than midway. */
-static enum gm_status names_check(const struct gm_saver *saver, struct gm_error *err)
+static enum gm_status foreign_folders_refuse(const struct gm_saver *saver, struct gm_error *err)
 {
     const struct gm_recipe view = gm_composed_evaluation_recipe(saver->local->composed),
                            *recipe = &view;
-    enum gm_status status = recipe->evaluate_every != 0 ? name_check(saver, "best", err) : GM_OK;
+    enum gm_status status =
+        recipe->evaluate_every != 0 ? foreign_folder_refuse(saver, "best", err) : GM_OK;
     if (recipe->save_every == 0)
         return status;
     struct gm_names names;
     (void)gm_dir_list(saver->out, &names, NULL);
     for (size_t i = 0; status == GM_OK && i < names.count; i++) {
         if (checkpoint_name_parse(names.names[i]) != 0)
-            status = name_check(saver, names.names[i], err);
+            status = foreign_folder_refuse(saver, names.names[i], err);
     }
     gm_names_fini(&names);
     return status;
@@ -362,7 +363,7 @@ static enum gm_status names_check(const struct gm_saver *saver, struct gm_error 
 enum gm_status gm_saver_begin(struct gm_saver *saver, struct gm_error *err)
 {
     if (saver->keep != 0)
-        GM_TRY(names_check(saver, err));
+        GM_TRY(foreign_folders_refuse(saver, err));
     gm_buf_init(&saver->files, SIZE_MAX);
     return gm_result_files_pack_local(saver->local->composed, &saver->files, err);
 }

@@ -20,7 +20,7 @@ struct helper {
 };
 
 /* Tasks are taken in order, so all those before a failed one are still run. */
-static bool task_take(struct sharing *sharing, uint32_t *task)
+static bool next_task_claim(struct sharing *sharing, uint32_t *task)
 {
     (void)pthread_mutex_lock(&sharing->all->lock);
     const bool taken = sharing->next < sharing->failed;
@@ -45,7 +45,7 @@ static void tasks_run(struct sharing *sharing, struct gm_parallel_member *member
 {
     struct gm_step step = *sharing->step;
     step.executor = member->executor;
-    for (uint32_t task; task_take(sharing, &task);) {
+    for (uint32_t task; next_task_claim(sharing, &task);) {
         struct gm_error error = {.text = ""};
         enum gm_status status = gm_parallel_params_receive(sharing->all, member, &error);
         if (status == GM_OK)

@@ -51,7 +51,7 @@ static enum gm_status answer_deliver_locked(void *ctx, const struct gm_answer *a
     return status;
 }
 
-static void share_decode(struct share *share)
+static void device_requests_decode(struct share *share)
 {
     struct gm_parallel_member *member = share->member;
     struct gm_decoding decoding = *share->decoding;
@@ -69,24 +69,25 @@ static void share_decode(struct share *share)
     share->status = gm_parallel_member_error_record(member, status, &share->error);
 }
 
-static void *share_main(void *arg)
+static void *decode_thread_main(void *arg)
 {
     struct share *share = arg;
     gm_guest_enter(share->member->guest);
-    share_decode(share);
+    device_requests_decode(share);
     return NULL;
 }
 
-static enum gm_status shares_decode(struct share *shares, uint32_t count, struct gm_error *err)
+static enum gm_status decode_in_parallel(struct share *shares, uint32_t count, struct gm_error *err)
 {
     enum gm_status status = GM_OK;
     for (uint32_t i = 1; i < count; i++)
-        shares[i].started = pthread_create(&shares[i].thread, NULL, share_main, &shares[i]) == 0;
+        shares[i].started =
+            pthread_create(&shares[i].thread, NULL, decode_thread_main, &shares[i]) == 0;
     for (uint32_t i = 0; i < count; i++) {
         if (shares[i].started)
             (void)pthread_join(shares[i].thread, NULL);
         else
-            share_decode(&shares[i]);
+            device_requests_decode(&shares[i]);
         if (status == GM_OK && shares[i].status != GM_OK)
             status = gm_error_set(err, shares[i].status, "%s", shares[i].error.text);
     }
@@ -120,7 +121,7 @@ enum gm_status gm_data_parallel_decode(struct gm_data_parallel *all, const struc
         shares[i].requests = parts;
         share_answers_assign(&shares[i], requests, answers * i / used, answers * (i + 1) / used);
     }
-    const enum gm_status status = shares_decode(shares, used, err);
+    const enum gm_status status = decode_in_parallel(shares, used, err);
     gm_mem_free(shares);
     return status;
 }

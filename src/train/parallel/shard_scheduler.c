@@ -91,8 +91,8 @@ void gm_shard_scheduler_begin(struct gm_shard_scheduler *scheduler, uint64_t now
         next_shard_assign(scheduler, now_ns);
 }
 
-bool gm_shard_scheduler_take(struct gm_shard_scheduler *scheduler, uint32_t device, uint64_t now_ns,
-                             uint32_t *shard)
+bool gm_shard_scheduler_next_claim(struct gm_shard_scheduler *scheduler, uint32_t device,
+                                   uint64_t now_ns, uint32_t *shard)
 {
     uint32_t *next = &scheduler->devices[device].next;
     while (*next < scheduler->shard_count) {

@@ -39,8 +39,8 @@ struct gm_shard_scheduler {
 /* Starts a step, and drops any assignments that are left from the previous one. */
 void gm_shard_scheduler_begin(struct gm_shard_scheduler *scheduler, uint64_t now_ns);
 /* Gets the next shard for an idle device. Returns false if it has no more in this step. */
-bool gm_shard_scheduler_take(struct gm_shard_scheduler *scheduler, uint32_t device, uint64_t now_ns,
-                             uint32_t *shard);
+bool gm_shard_scheduler_next_claim(struct gm_shard_scheduler *scheduler, uint32_t device,
+                                   uint64_t now_ns, uint32_t *shard);
 /* Returns the device that computes a shard. All earlier shards must be finished. */
 uint32_t gm_shard_scheduler_owner(struct gm_shard_scheduler *scheduler, uint32_t shard,
                                   uint64_t now_ns);

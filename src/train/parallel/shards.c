@@ -46,7 +46,7 @@ static bool member_overlaps_copies(const struct gm_parallel_member *member)
     return member->memory->spare_results > 0;
 }
 
-static void full_set(struct lane *lane, bool full)
+static void result_pending_set(struct lane *lane, bool full)
 {
     struct gm_data_parallel *all = lane->spread->all;
     (void)pthread_mutex_lock(&all->lock);
@@ -103,7 +103,7 @@ static void outcome_send(void *ctx)
     for (uint32_t i = 0; i < result->output_count; i++)
         gm_executor_release(member->executor, &result->outputs[i].root, &result->outputs[i].desc);
     lane->packed = true;
-    full_set(lane, true);
+    result_pending_set(lane, true);
 }
 
 /* Sends the result without overlapping it with compute. The device is idle meanwhile, so the time
@@ -118,19 +118,20 @@ static void outcome_send_now(struct lane *lane)
 
 /* ---- the threads of the other devices ---- */
 
-static bool shard_take(struct lane *lane, uint32_t *shard)
+static bool next_shard_claim(struct lane *lane, uint32_t *shard)
 {
     struct gm_data_parallel *all = lane->spread->all;
     (void)pthread_mutex_lock(&all->lock);
-    const bool taken = !lane->spread->over &&
-                       gm_shard_scheduler_take(&all->scheduler, lane->index, all->now_ns(), shard);
+    const bool taken =
+        !lane->spread->over &&
+        gm_shard_scheduler_next_claim(&all->scheduler, lane->index, all->now_ns(), shard);
     (void)pthread_mutex_unlock(&all->lock);
     return taken;
 }
 
 /* Waits until the main thread has taken the lane's last result. Returns false if the step has
    failed meanwhile. */
-static bool block_await(struct lane *lane)
+static bool result_pickup_await(struct lane *lane)
 {
     struct gm_data_parallel *all = lane->spread->all;
     (void)pthread_mutex_lock(&all->lock);
@@ -147,15 +148,15 @@ static void *lane_main(void *arg)
     struct gm_device_task sending = {NULL, lane};
     uint32_t shard;
     gm_guest_enter(lane->member->guest);
-    for (bool more = shard_take(lane, &shard); more;) {
+    for (bool more = next_shard_claim(lane, &shard); more;) {
         struct outcome next;
         shard_compute(lane, shard, sending, &next);
-        if (!block_await(lane)) {
+        if (!result_pickup_await(lane)) {
             gm_task_result_drop(lane->member->executor, &next.result);
             break;
         }
         lane->outcome = next;
-        more = next.status == GM_OK && shard_take(lane, &shard);
+        more = next.status == GM_OK && next_shard_claim(lane, &shard);
         sending.call = more && member_overlaps_copies(lane->member) ? outcome_send : NULL;
         if (sending.call == NULL)
             outcome_send_now(lane);
@@ -178,7 +179,7 @@ static enum gm_status outcome_receive(struct lane *lane, struct gm_error *err)
     spread->ahead[spread->received++ % AHEAD_MAX] = outcome->result;
     outcome->result = (struct gm_task_result){0};
     lane->packed = false;
-    full_set(lane, false);
+    result_pending_set(lane, false);
     return GM_OK;
 }
 
@@ -221,14 +222,14 @@ static void main_shard_compute(struct spread *spread, uint32_t shard)
     shard_compute(lane, shard, receiving, &lane->outcome);
     if (!early || member_overlaps_copies(lane->member) ||
         memory->peak_bytes + memory->result_bytes <= memory->limit_bytes)
-        full_set(lane, true);
+        result_pending_set(lane, true);
     else
         outcome_send_now(lane);
 }
 
 /* Makes progress towards the next result. The main device computes a shard of its own rather than
    wait, and also rather than copy, if it can do both at once. */
-static enum gm_status main_advance(struct spread *spread, struct gm_error *err)
+static enum gm_status shard_compute_or_receive(struct spread *spread, struct gm_error *err)
 {
     struct gm_data_parallel *all = spread->all;
     struct lane *first = &spread->lanes[0];
@@ -239,7 +240,7 @@ static enum gm_status main_advance(struct spread *spread, struct gm_error *err)
     const bool computes = !first->full &&
                           (!owner->full || (member_overlaps_copies(first->member) &&
                                             owner->outcome.status == GM_OK)) &&
-                          gm_shard_scheduler_take(&all->scheduler, 0, all->now_ns(), &own);
+                          gm_shard_scheduler_next_claim(&all->scheduler, 0, all->now_ns(), &own);
     while (!computes && !owner->full)
         (void)pthread_cond_wait(&all->changed, &all->lock);
     (void)pthread_mutex_unlock(&all->lock);
@@ -258,7 +259,7 @@ static enum gm_status shard_fetch(void *ctx, uint32_t shard, struct gm_task_resu
     struct gm_task_result *result = &spread->ahead[shard % AHEAD_MAX];
     assert(shard <= spread->received);
     while (shard == spread->received)
-        GM_TRY(main_advance(spread, err));
+        GM_TRY(shard_compute_or_receive(spread, err));
     if (spread->shards.arrived != NULL)
         GM_TRY(spread->shards.arrived(spread->step, shard, result, err));
     *out = *result;

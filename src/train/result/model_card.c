@@ -79,7 +79,7 @@ static const char *text_get(const struct gm_json *doc, const char *name)
     return doc == NULL ? NULL : json_string_value(json_object_get(doc->root, name));
 }
 
-static size_t seal_make(char seal[SEAL_CHARS], const void *text, size_t size_bytes)
+static size_t hash_footer_make(char seal[SEAL_CHARS], const void *text, size_t size_bytes)
 {
     char hex[GM_HASH_HEX_SIZE];
     const struct gm_hash hash = gm_blake3(text, size_bytes);
@@ -89,13 +89,13 @@ static size_t seal_make(char seal[SEAL_CHARS], const void *text, size_t size_byt
 }
 
 /* Cuts off the last line and returns true if it is the rest's hash, as in an unedited card. */
-static bool seal_remove(char *text)
+static bool hash_footer_strip(char *text)
 {
     char seal[SEAL_CHARS];
-    const size_t seal_size = seal_make(seal, "", 0), size = text == NULL ? 0 : strlen(text);
+    const size_t seal_size = hash_footer_make(seal, "", 0), size = text == NULL ? 0 : strlen(text);
     if (text == NULL || size < seal_size)
         return false;
-    seal_make(seal, text, size - seal_size);
+    hash_footer_make(seal, text, size - seal_size);
     if (strcmp(text + size - seal_size, seal) != 0)
         return false;
     text[size - seal_size] = '\0';
@@ -107,7 +107,7 @@ bool gm_model_card_says(const char *folder, enum gm_card_kind kind)
     const char *const lines[] = {
         [GM_CARD_ANY] = "", [GM_CARD_TUNED] = base_line, [GM_CARD_MERGED] = merged_line};
     char *text = readme_read(folder);
-    const bool says = seal_remove(text) && strstr(text, lines[kind]) != NULL;
+    const bool says = hash_footer_strip(text) && strstr(text, lines[kind]) != NULL;
     gm_mem_free(text);
     return says;
 }
@@ -115,12 +115,12 @@ bool gm_model_card_says(const char *folder, enum gm_card_kind kind)
 static enum gm_status card_finish(struct card *card, const char *folder, struct gm_error *err)
 {
     char seal[SEAL_CHARS], *path = gm_path_join(folder, readme), *there = readme_read(folder);
-    const size_t seal_size = seal_make(seal, card->text.data, card->text.size_bytes);
+    const size_t seal_size = hash_footer_make(seal, card->text.data, card->text.size_bytes);
     enum gm_status status = GM_OK;
     gm_buf_append(&card->text, seal, seal_size);
     if (path == NULL || card->text.status != GM_OK)
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory for a model card");
-    else if (!gm_path_exists(path) || seal_remove(there))
+    else if (!gm_path_exists(path) || hash_footer_strip(there))
         status = gm_file_write(path, 0644, gm_buf_view(&card->text), err);
     gm_mem_free(there);
     gm_mem_free(path);
@@ -339,7 +339,7 @@ static const char *const figure_lines[][2] = {
 enum { FIGURE_LINES = sizeof figure_lines / sizeof *figure_lines };
 
 /* Describes an exported graph. Its texts are untrusted, so they stay between backticks. */
-static void graph_put(struct card *card)
+static void exported_graph_put(struct card *card)
 {
     const json_t *notes = json_object_get(card->graph, "notes");
     const char *source = json_string_value(json_object_get(card->graph, "source"));
@@ -421,8 +421,8 @@ static void verification_section_put(struct card *card, const struct gm_provenan
         card_printf(card,
                     "It gives the same files on any machine%s. Use it instead of running the job "
                     "yourself, because it opens only the paths that you name.\n",
-                    gm_provenance_reports(record, "doubtful") ||
-                            gm_provenance_reports(record, "unconfirmed")
+                    gm_provenance_has_broker_flag(record, "doubtful") ||
+                            gm_provenance_has_broker_flag(record, "unconfirmed")
                         ? ", unless these were forged"
                         : "");
     }
@@ -442,7 +442,7 @@ static void training_put(struct card *card, const struct gm_provenance *record)
     figures_put(card, record);
     if (record->warning != NULL)
         card_printf(card, "\n**Warning:** %s.\n", record->warning);
-    if (gm_provenance_reports(record, "doubtful"))
+    if (gm_provenance_has_broker_flag(record, "doubtful"))
         card_printf(
             card,
             "\n**These weights are doubtful.** They include unchecked results of a worker who "
@@ -494,7 +494,7 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
         safe_text_copy(card.revision, gm_inputs_base_commit(record->inputs));
     summary_put(&card, record);
     if (card.graph != NULL)
-        graph_put(&card);
+        exported_graph_put(&card);
     training_put(&card, record);
     if (run->federated != NULL)
         privacy_section_put(&card, run);

@@ -86,7 +86,7 @@ static enum gm_status statement_unpack(struct gm_provenance *out, json_t *root,
 static enum gm_status record_unpack(struct gm_provenance *out, json_t *root, struct gm_error *err)
 {
     enum gm_status status = statement_unpack(out, root, err);
-    if (status == GM_OK && !gm_subject_is_valid(out->files))
+    if (status == GM_OK && !gm_subject_list_is_valid(out->files))
         status = gm_error_set(err, GM_INVALID,
                               "its subject must list weights, and only files of a result, each "
                               "once and with its SHA-256");
@@ -158,7 +158,7 @@ void gm_provenance_fini(struct gm_provenance *record)
     *record = (struct gm_provenance){.root = NULL};
 }
 
-bool gm_provenance_reports(const struct gm_provenance *record, const char *flag)
+bool gm_provenance_has_broker_flag(const struct gm_provenance *record, const char *flag)
 {
     return json_is_true(json_object_get(record->broker, flag));
 }
@@ -255,7 +255,8 @@ enum gm_status gm_provenance_make(const struct gm_run_facts *run, struct gm_prov
                : GM_OK;
 }
 
-enum gm_status gm_provenance_merge(struct gm_provenance *record, bool half, struct gm_error *err)
+enum gm_status gm_provenance_mark_merged(struct gm_provenance *record, bool half,
+                                         struct gm_error *err)
 {
     json_t *definition =
         json_object_get(json_object_get(record->root, "predicate"), "buildDefinition");
@@ -299,6 +300,6 @@ enum gm_status gm_provenance_write(struct gm_provenance *record, const char *fol
                                    struct gm_error *err)
 {
     (void)json_array_clear(record->files);
-    GM_TRY(gm_subject_list(folder, NULL, record->files, err));
+    GM_TRY(gm_subject_files_hash(folder, NULL, record->files, err));
     return gm_provenance_save(record->root, folder, gm_provenance_file, err);
 }

@@ -43,8 +43,8 @@ struct gm_provenance {
 enum gm_status gm_provenance_make(const struct gm_run_facts *run, struct gm_provenance *out,
                                   struct gm_error *err) GM_MUST_USE;
 /* Turns an adapter's provenance record into that of the model which `merge` makes from it. */
-enum gm_status gm_provenance_merge(struct gm_provenance *record, bool half,
-                                   struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_provenance_mark_merged(struct gm_provenance *record, bool half,
+                                         struct gm_error *err) GM_MUST_USE;
 /* Adds the folder's files to the record, and writes the record into that folder. */
 enum gm_status gm_provenance_write(struct gm_provenance *record, const char *folder,
                                    struct gm_error *err) GM_MUST_USE;
@@ -58,7 +58,7 @@ enum gm_status gm_provenance_read(const char *folder, struct gm_provenance *out,
 void gm_provenance_fini(struct gm_provenance *record); /* accepts a zeroed record */
 
 /* Returns whether `flag`, such as "disputed", is set in the broker's report in the record. */
-bool gm_provenance_reports(const struct gm_provenance *record, const char *flag);
+bool gm_provenance_has_broker_flag(const struct gm_provenance *record, const char *flag);
 
 /* Save and load any JSON value as the file `name` in a folder, with the same limits as for a
    provenance record. */

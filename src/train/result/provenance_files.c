@@ -71,8 +71,8 @@ static enum gm_status file_add(const char *folder, const char *name, const atomi
     return added ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-enum gm_status gm_subject_list(const char *folder, const atomic_bool *cancelled, json_t *list,
-                               struct gm_error *err)
+enum gm_status gm_subject_files_hash(const char *folder, const atomic_bool *cancelled, json_t *list,
+                                     struct gm_error *err)
 {
     for (const char *const *name = gm_subject_names; *name != NULL; name++) {
         if (gm_pretrained_has(folder, *name))
@@ -81,7 +81,7 @@ enum gm_status gm_subject_list(const char *folder, const atomic_bool *cancelled,
     return GM_OK;
 }
 
-const char *gm_subject_digest(const json_t *list, const char *name)
+const char *gm_subject_file_digest(const json_t *list, const char *name)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *listed, *digest;
@@ -93,16 +93,16 @@ const char *gm_subject_digest(const json_t *list, const char *name)
     return NULL;
 }
 
-bool gm_subject_is_valid(const json_t *list)
+bool gm_subject_list_is_valid(const json_t *list)
 {
     size_t count = 0;
     for (const char *const *name = gm_subject_names; *name != NULL; name++) {
-        const char *digest = gm_subject_digest(list, *name);
+        const char *digest = gm_subject_file_digest(list, *name);
         count += digest != NULL && gm_hash_from_hex(&(struct gm_hash){{0}}, digest);
     }
     return count == json_array_size(list) &&
-           (gm_subject_digest(list, "model.safetensors") != NULL ||
-            gm_subject_digest(list, "adapter_model.safetensors") != NULL);
+           (gm_subject_file_digest(list, "model.safetensors") != NULL ||
+            gm_subject_file_digest(list, "adapter_model.safetensors") != NULL);
 }
 
 /* Reads the first bytes of a regular file, padded with zeros. Any other file gives only zeros. */
@@ -132,7 +132,7 @@ static bool is_apple_double(const char *folder, const char *name)
 
 /* The file's first bytes are checked too, since llama.cpp and the operating system go by them
    rather than by its name. */
-bool gm_file_is_inert(const char *folder, const char *name)
+bool gm_file_is_harmless(const char *folder, const char *name)
 {
     static const char *const beginnings[] = {"GGUF*", "#!*", "\177ELF*", NULL};
     char head[HEAD_BYTES + 1];
@@ -143,7 +143,7 @@ bool gm_file_is_inert(const char *folder, const char *name)
 }
 
 /* Returns a hint for the message about a changed file if Git may have changed it, or else "". */
-static const char *change_explain(const char *folder, const char *name)
+static const char *git_change_hint(const char *folder, const char *name)
 {
     char head[HEAD_BYTES + 1];
     head_read(folder, name, head);
@@ -163,7 +163,7 @@ static enum gm_status unlisted_files_check(const char *folder, const json_t *lis
         const char *name = names.names[i];
         if ((name_matches_any(gm_subject_names, name) ||
              name_matches_any(foreign_patterns, name)) &&
-            gm_subject_digest(list, name) == NULL && !is_apple_double(folder, name))
+            gm_subject_file_digest(list, name) == NULL && !is_apple_double(folder, name))
             status = gm_error_set(
                 err, GM_UNTRUSTED,
                 "%s/%s: a loader may read it, and provenance.json does not list it", folder, name);
@@ -172,19 +172,20 @@ static enum gm_status unlisted_files_check(const char *folder, const json_t *lis
     return status;
 }
 
-enum gm_status gm_subject_check(const char *folder, const json_t *list,
-                                const atomic_bool *cancelled, struct gm_error *err)
+enum gm_status gm_subject_files_verify(const char *folder, const json_t *list,
+                                       const atomic_bool *cancelled, struct gm_error *err)
 {
     GM_TRY(unlisted_files_check(folder, list, err));
     json_t *found = json_array();
-    enum gm_status status = gm_subject_list(folder, cancelled, found, err);
+    enum gm_status status = gm_subject_files_hash(folder, cancelled, found, err);
     for (const char *const *name = gm_subject_names; status == GM_OK && *name != NULL; name++) {
-        const char *was = gm_subject_digest(list, *name), *is = gm_subject_digest(found, *name);
+        const char *was = gm_subject_file_digest(list, *name),
+                   *is = gm_subject_file_digest(found, *name);
         if (was != NULL && (is == NULL || strcmp(was, is) != 0))
             status = gm_error_set(err, GM_UNTRUSTED, "%s/%s: %s%s", folder, *name,
                                   is == NULL ? "is missing, but provenance.json lists it"
                                              : "does not have the digest in provenance.json",
-                                  change_explain(folder, *name));
+                                  git_change_hint(folder, *name));
     }
     json_decref(found);
     return status;

@@ -87,9 +87,9 @@ static enum gm_status file_add(json_t *list, const char *role, char *path,
     return status;
 }
 
-static enum gm_status member_add(json_t *list, const char *role, const char *folder,
-                                 const char *name, const atomic_bool *cancelled,
-                                 struct gm_error *err)
+static enum gm_status file_add_if_present(json_t *list, const char *role, const char *folder,
+                                          const char *name, const atomic_bool *cancelled,
+                                          struct gm_error *err)
 {
     return gm_pretrained_has(folder, name)
                ? file_add(list, role, gm_path_join(folder, name), cancelled, err)
@@ -100,19 +100,20 @@ enum gm_status gm_input_folder_add(json_t *list, const char *role, const char *f
                                    const atomic_bool *cancelled, struct gm_error *err)
 {
     for (const char *const *name = gm_subject_names + 1; *name != NULL; name++)
-        GM_TRY(member_add(list, role, folder, *name, cancelled, err));
+        GM_TRY(file_add_if_present(list, role, folder, *name, cancelled, err));
     if (!gm_pretrained_has(folder, "model.safetensors"))
-        GM_TRY(member_add(list, role, folder, "model.safetensors.index.json", cancelled, err));
+        GM_TRY(file_add_if_present(list, role, folder, "model.safetensors.index.json", cancelled,
+                                   err));
     /* Only an adapter's record is an input. A base from the Hub comes without one. */
     if (!gm_pretrained_has(folder, "config.json"))
-        GM_TRY(member_add(list, role, folder, gm_provenance_file, cancelled, err));
-    return member_add(list, role, folder, "additional_chat_templates/tool_use.jinja", cancelled,
-                      err);
+        GM_TRY(file_add_if_present(list, role, folder, gm_provenance_file, cancelled, err));
+    return file_add_if_present(list, role, folder, "additional_chat_templates/tool_use.jinja",
+                               cancelled, err);
 }
 
-static enum gm_status role_add(json_t *list, const struct gm_input_role *role,
-                               const struct gm_job *job, const char *given,
-                               const atomic_bool *cancelled, struct gm_error *err)
+static enum gm_status role_files_add(json_t *list, const struct gm_input_role *role,
+                                     const struct gm_job *job, const char *given,
+                                     const atomic_bool *cancelled, struct gm_error *err)
 {
     struct gm_files files = {0};
     if (role->kind == GM_INPUT_FOLDER)
@@ -131,7 +132,7 @@ static enum gm_status role_add(json_t *list, const struct gm_input_role *role,
 }
 
 /* Results get published, so a path outside the job's folder keeps only its last part. */
-static void paths_cut(json_t *value)
+static void outside_paths_shorten(json_t *value)
 {
     const char *path = json_string_value(value);
     if (path != NULL &&
@@ -139,17 +140,17 @@ static void paths_cut(json_t *value)
         /* Jansson copies the new text before it frees the old. */
         (void)json_string_set(value, gm_path_last_part(path));
     for (size_t i = 0; i < json_array_size(value); i++)
-        paths_cut(json_array_get(value, i));
+        outside_paths_shorten(json_array_get(value, i));
 }
 
-static enum gm_status roles_add(json_t *list, const struct gm_job *job, json_t *written,
-                                const atomic_bool *cancelled, struct gm_error *err)
+static enum gm_status job_input_files_add(json_t *list, const struct gm_job *job, json_t *written,
+                                          const atomic_bool *cancelled, struct gm_error *err)
 {
     for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++) {
         json_t *value = json_object_get(gm_input_role_section(role, written), role->field);
         if (value != NULL && role->kind != GM_INPUT_LOG)
-            GM_TRY(role_add(list, role, job, json_string_value(value), cancelled, err));
-        paths_cut(value);
+            GM_TRY(role_files_add(list, role, job, json_string_value(value), cancelled, err));
+        outside_paths_shorten(value);
     }
     return GM_OK;
 }
@@ -168,8 +169,8 @@ static bool rewards_file_set(json_t *job)
 
 /* The job file is parsed again, because the job's own copy has gained defaults and inherited
    settings. */
-enum gm_status gm_origin_make(const struct gm_job *job, const atomic_bool *cancelled, json_t **out,
-                              struct gm_error *err)
+enum gm_status gm_origin_record_make(const struct gm_job *job, const atomic_bool *cancelled,
+                                     json_t **out, struct gm_error *err)
 {
     struct gm_job_source source = job->source;
     struct gm_json *written;
@@ -185,7 +186,8 @@ enum gm_status gm_origin_make(const struct gm_job *job, const atomic_bool *cance
     const enum gm_status status =
         origin == NULL || (job->objective == GM_OBJECTIVE_GRPO && !rewards_file_set(written->root))
             ? gm_error_no_memory(err)
-            : roles_add(json_object_get(origin, "inputs"), job, written->root, cancelled, err);
+            : job_input_files_add(json_object_get(origin, "inputs"), job, written->root, cancelled,
+                                  err);
     *out = status == GM_OK ? json_incref(origin) : NULL;
     json_decref(origin);
     gm_json_free(written);
@@ -261,8 +263,8 @@ bool gm_input_has_name(const json_t *list, const char *role, const char *name)
     return false;
 }
 
-static const char *contents_find(const json_t *list, const char *role, const char *path,
-                                 const atomic_bool *cancelled)
+static const char *input_find_by_digest(const json_t *list, const char *role, const char *path,
+                                        const atomic_bool *cancelled)
 {
     struct gm_file_digest digest = {.cancelled = cancelled};
     char hex[GM_HASH_HEX_SIZE] = "";
@@ -289,7 +291,7 @@ const char *gm_input_find(const json_t *list, const char *role, const char *patt
     if (gm_files_find(pattern, &files, NULL) != GM_OK)
         return NULL;
     for (size_t i = 0; name == NULL && i < files.count; i++)
-        name = contents_find(list, role, files.paths[i], cancelled);
+        name = input_find_by_digest(list, role, files.paths[i], cancelled);
     gm_files_fini(&files);
     return name;
 }

@@ -66,8 +66,8 @@ enum gm_status gm_inputs_compare(const json_t *recorded, const json_t *found,
    without private paths, its "inputs" except for rewards, the flag "as_released", and the "commit"
    of a pulled base. The job's base must have been found. A federated job has no origin, since its
    sites and their data must not be published. */
-enum gm_status gm_origin_make(const struct gm_job *job, const atomic_bool *cancelled, json_t **out,
-                              struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_origin_record_make(const struct gm_job *job, const atomic_bool *cancelled,
+                                     json_t **out, struct gm_error *err) GM_MUST_USE;
 /* Returns a new list of the origin's inputs in the form of a provenance record, or NULL if memory
    runs out. `origin` may be NULL. */
 json_t *gm_origin_inputs(const json_t *origin) GM_MUST_USE;

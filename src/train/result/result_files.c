@@ -321,8 +321,8 @@ static enum gm_status text_write(const char *folder, const char *name, struct gm
 }
 
 /* Treats a missing file as success, and copies `why` to `err` only for other failures. */
-static enum gm_status missing_allow(enum gm_status status, const struct gm_error *why,
-                                    struct gm_error *err)
+static enum gm_status not_found_ignore(enum gm_status status, const struct gm_error *why,
+                                       struct gm_error *err)
 {
     if (status == GM_OK || status == GM_NOT_FOUND)
         return GM_OK;
@@ -334,7 +334,7 @@ static enum gm_status missing_allow(enum gm_status status, const struct gm_error
 enum gm_status gm_result_file_move(const char *from, const char *to, struct gm_error *err)
 {
     struct gm_error why;
-    return missing_allow(gm_path_rename(from, to, &why), &why, err);
+    return not_found_ignore(gm_path_rename(from, to, &why), &why, err);
 }
 
 enum gm_status gm_result_file_remove(const char *folder, const char *name, struct gm_error *err)
@@ -343,7 +343,7 @@ enum gm_status gm_result_file_remove(const char *folder, const char *name, struc
     struct gm_error why;
     const enum gm_status status = path == NULL
                                       ? gm_error_no_memory_for(err, "a model's files")
-                                      : missing_allow(gm_path_remove(path, &why), &why, err);
+                                      : not_found_ignore(gm_path_remove(path, &why), &why, err);
     gm_mem_free(path);
     return status;
 }
@@ -354,7 +354,7 @@ static bool template_has_defaults(const char *folder)
     json_t *files = json_object();
     (void)file_add(files, names[TEMPLATE], gm_path_join(folder, names[TEMPLATE]), NULL);
     const char *source = json_string_value(json_object_get(files, names[TEMPLATE]));
-    const bool found = source != NULL && gm_chat_defaults_skip(source) != source;
+    const bool found = source != NULL && gm_chat_defaults_preamble_skip(source) != source;
     json_decref(files);
     return found;
 }
@@ -485,7 +485,7 @@ enum gm_status gm_result_config_set_bf16(const char *folder, struct gm_error *er
 
 /* ---- merging an adapter into its base ---- */
 
-bool gm_result_files_lack_tower(const char *folder)
+bool gm_result_files_lack_vision_tower(const char *folder)
 {
     return gm_pretrained_has(folder, names[TOWER_NOTE]) &&
            !gm_pretrained_has(folder, gm_adapter_config_file);
@@ -553,8 +553,8 @@ bool gm_result_file_is_replaced(const char *folder, const char *name)
     return whole && (strcmp(name, "config.json") == 0 || strcmp(name, "model.safetensors") == 0);
 }
 
-static void kept_warn(const char *folder, const char *name, const char *base,
-                      struct gm_warnings *kept)
+static void kept_file_warn(const char *folder, const char *name, const char *base,
+                           struct gm_warnings *kept)
 {
     if (gm_pretrained_has(folder, name) && (base == NULL || !gm_pretrained_has(base, name)))
         gm_warn(kept, "%s/%s is kept; check that it does not describe the replaced model", folder,
@@ -569,7 +569,7 @@ static void old_sentencepiece_rename(const char *folder, struct gm_warnings *kep
     if (path != NULL && retired != NULL && !gm_path_exists(retired) &&
         gm_path_rename(path, retired, NULL) == GM_OK)
         gm_warn(kept, "%s is not the new model's, and is now %s", path, retired);
-    kept_warn(folder, gm_sentencepiece_file, NULL, kept);
+    kept_file_warn(folder, gm_sentencepiece_file, NULL, kept);
     gm_mem_free(retired);
     gm_mem_free(path);
 }
@@ -580,7 +580,7 @@ enum gm_status gm_result_files_remove(const char *folder, const char *base,
                                       struct gm_warnings *kept, struct gm_error *err)
 {
     if (!gm_model_card_says(folder, GM_CARD_ANY))
-        kept_warn(folder, "README.md", NULL, kept);
+        kept_file_warn(folder, "README.md", NULL, kept);
     if (base == NULL || !gm_pretrained_has(base, gm_sentencepiece_file))
         old_sentencepiece_rename(folder, kept);
     if (gm_result_file_is_replaced(folder, names[ORIGINAL_TEMPLATE]))
@@ -589,7 +589,7 @@ enum gm_status gm_result_files_remove(const char *folder, const char *base,
         if (gm_result_file_is_replaced(folder, names[i]))
             GM_TRY(gm_result_file_remove(folder, names[i], err));
         else
-            kept_warn(folder, names[i], base, kept);
+            kept_file_warn(folder, names[i], base, kept);
     }
     if (gm_result_file_is_replaced(folder, "config.json"))
         GM_TRY(gm_result_file_remove(folder, "config.json", err));

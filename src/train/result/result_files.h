@@ -36,7 +36,7 @@ enum gm_status gm_result_config_set_bf16(const char *folder, struct gm_error *er
 extern const char gm_result_tower_file[];
 /* Returns whether the folder has a whole text model that lacks its base's vision tower, because the
    base was not available when the folder was finished. */
-bool gm_result_files_lack_tower(const char *folder);
+bool gm_result_files_lack_vision_tower(const char *folder);
 
 /* Removes one file of a result, if it exists. The functions below that remove an adapter's own
    files or a whole result also skip what is missing. They keep licences, which may be the

@@ -17,7 +17,7 @@
 
 /* ---- rounding ---- */
 
-static void rounding_note(const struct gm_rounding *rounding, struct gm_result_notes *notes)
+static void rounding_loss_report(const struct gm_rounding *rounding, struct gm_result_notes *notes)
 {
     notes->update_kept =
         rounding->whole > 0 ? fmin(fmax(rounding->kept / rounding->whole, 0), 1) : 1;
@@ -45,7 +45,7 @@ static enum gm_status rounding_measure(const char *folder, const char *base,
                      : result.adapted != NULL) {
         status =
             gm_rounding_measure(&rounding, given != NULL ? given : result.weights, trained, err);
-        rounding_note(&rounding, notes);
+        rounding_loss_report(&rounding, notes);
     } else if (job == NULL && !gm_pretrained_has(folder, gm_adapter_config_file)) {
         gm_warn(
             &notes->warnings,
@@ -62,14 +62,15 @@ static enum gm_status rounding_measure(const char *folder, const char *base,
 
 /* Opens the weights of `base` for their vision tower, or, if that is NULL, of the base named in the
    folder's missing_tower.json. They must fit the result's `model`. */
-static enum gm_status tower_open(const char *folder, const struct gm_model *model, const char *base,
-                                 struct gm_pretrained *out, struct gm_error *err)
+static enum gm_status vision_tower_open(const char *folder, const struct gm_model *model,
+                                        const char *base, struct gm_pretrained *out,
+                                        struct gm_error *err)
 {
     struct gm_json *note = gm_json_find(folder, gm_result_tower_file);
     if (note != NULL && base == NULL)
         base = json_string_value(json_object_get(note->root, "base"));
     const enum gm_status status =
-        gm_pretrained_tower_open(model, base == NULL ? "" : base, out, err);
+        gm_pretrained_vision_tower_open(model, base == NULL ? "" : base, out, err);
     gm_json_free(note);
     return status;
 }
@@ -79,9 +80,9 @@ static enum gm_status tower_open(const char *folder, const struct gm_model *mode
 static enum gm_status folder_rewrite(const char *folder, bool half, struct gm_error *err)
 {
     struct gm_pretrained result = {0}, base = {0};
-    const bool joins = gm_result_files_lack_tower(folder) &&
+    const bool joins = gm_result_files_lack_vision_tower(folder) &&
                        gm_pretrained_open(folder, NULL, &result, NULL) == GM_OK &&
-                       tower_open(folder, result.model, NULL, &base, NULL) == GM_OK;
+                       vision_tower_open(folder, result.model, NULL, &base, NULL) == GM_OK;
     char *path = gm_result_weights_path(folder);
     enum gm_status status = path == NULL ? gm_error_no_memory_for(err, "a model's files") : GM_OK;
     if (status == GM_OK && (half || joins))
@@ -130,10 +131,10 @@ static enum gm_status merged_model_make(const struct gm_pretrained *model, struc
 /* Writes the merged model. The weights are written first, so that an interrupted merge leaves no
    files that block a retry. `tower` supplies the vision tower: it is `model`, or the base of a
    whole model that lacks its own. */
-static enum gm_status merged_write(const struct gm_pretrained *model,
-                                   const struct gm_pretrained *tower,
-                                   const struct gm_merge_order *order,
-                                   struct gm_result_notes *notes, struct gm_error *err)
+static enum gm_status merged_model_write(const struct gm_pretrained *model,
+                                         const struct gm_pretrained *tower,
+                                         const struct gm_merge_order *order,
+                                         struct gm_result_notes *notes, struct gm_error *err)
 {
     struct gm_model *whole = NULL;
     struct gm_rounding rounding = {0};
@@ -157,7 +158,7 @@ static enum gm_status merged_write(const struct gm_pretrained *model,
         status = gm_rounding_measure(&rounding, &start, model->weights, err);
     }
     if (order->half)
-        rounding_note(&rounding, notes);
+        rounding_loss_report(&rounding, notes);
     gm_model_free(whole);
     gm_mem_free(path);
     return status;
@@ -193,15 +194,15 @@ static enum gm_status model_merge(const struct gm_pretrained *model,
     struct gm_pretrained tower;
     if (model->adapted != NULL) {
         GM_TRY(output_folder_prepare(order, model->folder, notes, err));
-        return merged_write(model, model, order, notes, err);
+        return merged_model_write(model, model, order, notes, err);
     }
-    if (!gm_result_files_lack_tower(order->adapter))
+    if (!gm_result_files_lack_vision_tower(order->adapter))
         return gm_error_set(err, GM_USAGE, "%s holds no adapter, but a whole model",
                             order->adapter);
-    GM_TRY(tower_open(order->adapter, model->model, order->base, &tower, err));
+    GM_TRY(vision_tower_open(order->adapter, model->model, order->base, &tower, err));
     enum gm_status status = output_folder_prepare(order, tower.folder, notes, err);
     if (status == GM_OK)
-        status = merged_write(model, &tower, order, notes, err);
+        status = merged_model_write(model, &tower, order, notes, err);
     gm_pretrained_close(&tower);
     return status == GM_OK ? gm_result_file_remove(order->out, gm_result_tower_file, err) : status;
 }
@@ -212,7 +213,7 @@ static enum gm_status record_check(const char *adapter, const char *base,
                                    struct gm_provenance *record, struct gm_error *err)
 {
     GM_TRY(gm_provenance_read(adapter, record, err));
-    GM_TRY(gm_subject_check(adapter, record->files, NULL, err));
+    GM_TRY(gm_subject_files_verify(adapter, record->files, NULL, err));
     if (base == NULL || record->job == NULL)
         return GM_OK;
     json_t *found = json_array();
@@ -231,7 +232,7 @@ static enum gm_status record_inherit(const struct gm_pretrained *model,
     struct gm_error why;
     const char *base = model->adapted != NULL ? model->folder : NULL;
     if (record_check(order->adapter, base, record, &why) == GM_OK)
-        return gm_provenance_merge(record, order->half, err);
+        return gm_provenance_mark_merged(record, order->half, err);
     if (gm_pretrained_has(order->adapter, gm_provenance_file))
         gm_warn(warnings, "the merged model claims nothing about its training: %s", why.text);
     gm_provenance_fini(record);
@@ -250,7 +251,7 @@ enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_res
             err, GM_NOT_FOUND,
             "%s has no %s; name the adapter's own folder, such as a checkpoint-N in it",
             order->adapter, gm_adapter_config_file);
-    const char *base = gm_result_files_lack_tower(order->adapter) ? NULL : order->base;
+    const char *base = gm_result_files_lack_vision_tower(order->adapter) ? NULL : order->base;
     GM_TRY(gm_result_open(order->adapter, base, &model, err));
     notes->warnings = model.warnings;
     struct gm_provenance record = {.root = NULL};
@@ -280,14 +281,14 @@ static enum gm_status adapter_merge(const char *folder, const char *base, bool h
     const enum gm_status status =
         model.adapted == NULL
             ? gm_error_set(err, GM_USAGE, "--merge: %s holds no adapter, but a whole model", folder)
-            : merged_write(&model, &model, &order, notes, err);
+            : merged_model_write(&model, &model, &order, notes, err);
     gm_pretrained_close(&model);
     return status;
 }
 
 /* ---- finishing a result's folder ---- */
 
-static enum gm_status adapter_complete(const char *folder, struct gm_error *err)
+static enum gm_status adapter_folder_finalize(const char *folder, struct gm_error *err)
 {
     struct gm_json *doc = gm_json_find(folder, gm_adapter_config_file);
     char *weights = gm_path_join(folder, gm_adapter_weights_file);
@@ -361,7 +362,7 @@ static enum gm_status base_files_add(const char *folder, const char *base, const
     struct gm_pretrained model = {0};
     enum gm_status status = GM_OK;
     if (gm_pretrained_has(folder, gm_adapter_config_file)) {
-        GM_TRY(adapter_complete(folder, err));
+        GM_TRY(adapter_folder_finalize(folder, err));
         if (gm_pretrained_open(folder, base, &model, NULL) == GM_OK)
             status = gm_fingerprint_write(model.weights, folder, err);
     }

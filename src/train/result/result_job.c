@@ -38,7 +38,7 @@ bool gm_result_base_pin(char out[static GM_RESULT_BASE_CHARS], const char *name,
 
 /* Sets `result->pinned`. The earliest provenance records lack the base's commit, which then comes
    from the model card. */
-static void base_pin(struct gm_result_job *result, const char *folder)
+static void base_commit_pin(struct gm_result_job *result, const char *folder)
 {
     char shown[GM_HUB_REVISION_SIZE];
     const char *commit = gm_inputs_base_commit(result->record.inputs);
@@ -47,7 +47,7 @@ static void base_pin(struct gm_result_job *result, const char *folder)
     (void)gm_result_base_pin(result->pinned, gm_result_job_base(result), commit);
 }
 
-static void prompting_add(json_t *job, const char *folder)
+static void job_prompt_settings_add(json_t *job, const char *folder)
 {
     json_t *prompting = gm_prompting_read(folder), *data = json_object_get(job, "data");
     if (data != NULL)
@@ -62,7 +62,7 @@ static void prompting_add(json_t *job, const char *folder)
 static void network_paths_strip(json_t *paths)
 {
     const char *path = json_string_value(paths);
-    if (path != NULL && gm_path_is_on_server(path))
+    if (path != NULL && gm_path_is_network_share(path))
         (void)json_string_set(paths, gm_path_name(path)); /* Jansson copies before it frees. */
     for (size_t i = 0; i < json_array_size(paths); i++)
         network_paths_strip(json_array_get(paths, i));
@@ -91,8 +91,8 @@ void gm_result_job_read(const char *folder, struct gm_result_job *out)
     }
     for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++)
         network_paths_strip(json_object_get(gm_input_role_section(role, out->job), role->field));
-    prompting_add(out->job, folder);
-    base_pin(out, folder);
+    job_prompt_settings_add(out->job, folder);
+    base_commit_pin(out, folder);
 }
 
 void gm_result_job_fini(struct gm_result_job *result)
@@ -106,7 +106,7 @@ void gm_result_job_fini(struct gm_result_job *result)
 
 /* Removes provenance.json from a list of input files. It changes with the release that wrote it,
    and affects no computation. */
-static void record_drop(json_t *list)
+static void provenance_entry_remove(json_t *list)
 {
     for (size_t i = json_array_size(list); i-- > 0;) {
         const char *name = json_string_value(json_object_get(json_array_get(list, i), "name"));
@@ -115,8 +115,8 @@ static void record_drop(json_t *list)
     }
 }
 
-bool gm_result_job_had_input(const struct gm_result_job *result, const char *role,
-                             const char *folder, const atomic_bool *cancelled)
+bool gm_result_job_has_input_folder(const struct gm_result_job *result, const char *role,
+                                    const char *folder, const atomic_bool *cancelled)
 {
     const struct gm_input_role of = {.name = role, .kind = GM_INPUT_FOLDER};
     if (!gm_input_is_listed(result->record.inputs, role, &(uint64_t){0}))
@@ -124,8 +124,8 @@ bool gm_result_job_had_input(const struct gm_result_job *result, const char *rol
     json_t *recorded = json_copy(result->record.inputs), *found = json_array();
     const bool listed =
         recorded != NULL && gm_input_folder_add(found, role, folder, cancelled, NULL) == GM_OK;
-    record_drop(recorded);
-    record_drop(found);
+    provenance_entry_remove(recorded);
+    provenance_entry_remove(found);
     const bool same = listed && gm_inputs_compare(recorded, found, &of, NULL) == GM_OK;
     json_decref(found);
     json_decref(recorded);
@@ -144,7 +144,7 @@ char *gm_result_locate(const char *path)
 
 /* Returns whether the adapter still names the pulled base of its job. A user who has edited its
    config, or has a local folder of that name, means another base. */
-static bool names_pinned_base(const char *folder, const struct gm_result_job *result)
+static bool adapter_uses_pinned_base(const char *folder, const struct gm_result_job *result)
 {
     struct gm_hub_model named, recorded;
     struct gm_json *doc = gm_json_find(folder, gm_adapter_config_file);
@@ -166,16 +166,16 @@ const char *gm_result_base_find(const char *folder, char out[static GM_RESULT_BA
     struct gm_result_job result;
     char *base = NULL;
     gm_result_job_read(folder, &result);
-    const bool found =
-        names_pinned_base(folder, &result) && gm_hub_find(result.pinned, &base, NULL) == GM_OK;
+    const bool found = adapter_uses_pinned_base(folder, &result) &&
+                       gm_hub_find(result.pinned, &base, NULL) == GM_OK;
     memcpy(out, result.pinned, sizeof result.pinned);
     gm_mem_free(base);
     gm_result_job_fini(&result);
     return found ? out : NULL;
 }
 
-static enum gm_status pinned_open(const char *folder, const char *pinned, struct gm_pretrained *out,
-                                  struct gm_error *err)
+static enum gm_status pinned_base_open(const char *folder, const char *pinned,
+                                       struct gm_pretrained *out, struct gm_error *err)
 {
     char *base;
     struct gm_error why;
@@ -205,8 +205,8 @@ enum gm_status gm_result_open(const char *path, const char *base, struct gm_pret
         return gm_error_no_memory(err);
     if (base == NULL && gm_pretrained_has(folder, gm_adapter_config_file))
         gm_result_job_read(folder, &result);
-    const enum gm_status status = names_pinned_base(folder, &result)
-                                      ? pinned_open(folder, result.pinned, out, err)
+    const enum gm_status status = adapter_uses_pinned_base(folder, &result)
+                                      ? pinned_base_open(folder, result.pinned, out, err)
                                       : gm_pretrained_open(folder, base, out, err);
     gm_result_job_fini(&result);
     gm_mem_free(folder);

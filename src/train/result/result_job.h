@@ -43,8 +43,8 @@ json_t *gm_result_job_field(const struct gm_result_job *result, const char *sect
 const char *gm_result_job_base(const struct gm_result_job *result);
 /* Whether the folder has exactly the files that the record lists for the role "parent" (the job's
    "adapter.from") or "base". It hashes them, weights included. `cancelled` may be NULL. */
-bool gm_result_job_had_input(const struct gm_result_job *result, const char *role,
-                             const char *folder, const atomic_bool *cancelled);
+bool gm_result_job_has_input_folder(const struct gm_result_job *result, const char *role,
+                                    const char *folder, const atomic_bool *cancelled);
 
 /* Writes a pulled base's name and commit as NAME@COMMIT. Returns false if either is invalid. */
 bool gm_result_base_pin(char out[static GM_RESULT_BASE_CHARS], const char *name,

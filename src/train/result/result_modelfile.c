@@ -28,7 +28,7 @@ static const char *const heads[GM_MODELFILE_FORM_COUNT] = {
                    "FROM .\n",
     [GM_MODELFILE_GGUF] = FIRST_LINE "FROM ./model.gguf\n"};
 
-static void put(struct gm_buf *out, const char *text)
+static void text_append(struct gm_buf *out, const char *text)
 {
     gm_buf_append(out, text, strlen(text));
 }
@@ -49,14 +49,15 @@ static void context_put(struct gm_buf *out, const struct gm_provenance *record)
         tokens = CONTEXT_STEP_TOKENS;
     const json_int_t steps = (2 * tokens + CONTEXT_STEP_TOKENS - 1) / CONTEXT_STEP_TOKENS;
     (void)snprintf(line, sizeof line, "PARAMETER num_ctx %lld\n", steps * CONTEXT_STEP_TOKENS);
-    put(out, line);
+    text_append(out, line);
 }
 
 /* Adds to the model's chat template those prompt settings of the job that it lacks as defaults. */
-static bool template_complete(struct gm_model_files *model, const char *folder, const json_t *job)
+static bool template_defaults_add(struct gm_model_files *model, const char *folder,
+                                  const json_t *job)
 {
     struct gm_buf text;
-    json_t *defaults = gm_prompting_beyond_template(folder, job);
+    json_t *defaults = gm_prompting_missing_defaults(folder, job);
     const struct gm_bytes source = gm_json_bytes(json_object_get(model->templates, "default"));
     bool done = !gm_chat_defaults_exist(defaults);
     gm_buf_init(&text, FILE_MAX);
@@ -80,7 +81,7 @@ static bool instructions_put(struct gm_buf *out, struct gm_model_files *model, c
     const bool chats = json_object_get(model->templates, "default") != NULL;
     if (chats ? json_is_true(json_object_get(record->samples, "plain")) : form == GM_MODELFILE_GGUF)
         gm_modelfile_plain_write(model, out);
-    else if (!chats || !template_complete(model, folder, record->job) ||
+    else if (!chats || !template_defaults_add(model, folder, record->job) ||
              !gm_modelfile_write(model, out))
         return false;
     context_put(out, record);
@@ -89,7 +90,7 @@ static bool instructions_put(struct gm_buf *out, struct gm_model_files *model, c
 
 /* ---- the file ---- */
 
-static bool file_begins(const char *folder, const char *head)
+static bool modelfile_starts_with(const char *folder, const char *head)
 {
     struct gm_buf text;
     char *path = gm_path_join(folder, gm_modelfile_name);
@@ -104,7 +105,8 @@ static bool file_begins(const char *folder, const char *head)
 
 static bool modelfile_is_user_written(const char *folder)
 {
-    return gm_pretrained_has(folder, gm_modelfile_name) && !file_begins(folder, FIRST_LINE);
+    return gm_pretrained_has(folder, gm_modelfile_name) &&
+           !modelfile_starts_with(folder, FIRST_LINE);
 }
 
 static enum gm_status file_write(const char *folder, const struct gm_provenance *record,
@@ -116,7 +118,7 @@ static enum gm_status file_write(const char *folder, const struct gm_provenance 
     if (path == NULL)
         return gm_error_no_memory(err);
     gm_buf_init(&text, FILE_MAX);
-    put(&text, heads[form]);
+    text_append(&text, heads[form]);
     const bool made = gm_pretrained_has(folder, "model.safetensors") &&
                       !gm_pretrained_has(folder, gm_adapter_config_file) &&
                       gm_model_files_open(folder, &model, NULL) == GM_OK &&
@@ -132,7 +134,7 @@ static enum gm_status file_write(const char *folder, const struct gm_provenance 
 enum gm_status gm_result_modelfile_update(const char *folder, const struct gm_provenance *record,
                                           enum gm_modelfile_form form, struct gm_error *err)
 {
-    if (file_begins(folder, heads[GM_MODELFILE_GGUF]))
+    if (modelfile_starts_with(folder, heads[GM_MODELFILE_GGUF]))
         GM_TRY(gm_result_file_remove(folder, gm_gguf_name, err));
     return modelfile_is_user_written(folder) ? GM_OK : file_write(folder, record, form, err);
 }
@@ -152,7 +154,7 @@ void gm_result_modelfile_gguf_check(const char *folder, struct gm_warnings *warn
     if (modelfile_is_user_written(folder))
         gm_warn(warnings, "%s/%s is your own, and stays as it is; it needs the line FROM ./%s",
                 folder, gm_modelfile_name, gm_gguf_name);
-    else if (!file_begins(folder, heads[GM_MODELFILE_GGUF]))
+    else if (!modelfile_starts_with(folder, heads[GM_MODELFILE_GGUF]))
         gm_warn(warnings,
                 "there is no Modelfile, because the chat template cannot be translated for Ollama; "
                 "llama.cpp reads the one in the GGUF file with --jinja");
@@ -178,8 +180,8 @@ static enum gm_status digest_find(const char *folder, char hex[static GM_HASH_HE
 
 /* Updates only the Modelfile's digest in the record. Listing the whole folder again would vouch for
    any other file that has changed. */
-static enum gm_status record_amend(struct gm_provenance *record, const char *folder,
-                                   struct gm_error *err)
+static enum gm_status modelfile_digest_update(struct gm_provenance *record, const char *folder,
+                                              struct gm_error *err)
 {
     char hex[GM_HASH_HEX_SIZE];
     GM_TRY(digest_find(folder, hex, err));
@@ -205,7 +207,7 @@ enum gm_status gm_result_modelfile_use_gguf(const char *folder, struct gm_error 
         GM_TRY(gm_provenance_read(folder, &record, err));
     enum gm_status status = file_write(folder, &record, GM_MODELFILE_GGUF, err);
     if (status == GM_OK && record.root != NULL)
-        status = record_amend(&record, folder, err);
+        status = modelfile_digest_update(&record, folder, err);
     gm_provenance_fini(&record);
     return status;
 }
@@ -213,7 +215,7 @@ enum gm_status gm_result_modelfile_use_gguf(const char *folder, struct gm_error 
 enum gm_status gm_result_modelfile_reproduce(const char *folder, const struct gm_provenance *record,
                                              struct gm_error *err)
 {
-    const char *listed = gm_subject_digest(record->files, gm_modelfile_name);
+    const char *listed = gm_subject_file_digest(record->files, gm_modelfile_name);
     char hex[GM_HASH_HEX_SIZE];
     for (int form = GM_MODELFILE_FORM_COUNT - 1; form >= 0; form--) {
         GM_TRY(file_write(folder, record, (enum gm_modelfile_form)form, err));

@@ -39,7 +39,7 @@ bool gm_prompting_is_original(const char *folder, const struct gm_model_files *g
     return gm_bytes_equal(default_template_text(given), original);
 }
 
-json_t *gm_prompting_beyond_template(const char *folder, const json_t *job)
+json_t *gm_prompting_missing_defaults(const char *folder, const json_t *job)
 {
     json_t *record = gm_prompting_read(folder);
     const json_t *data = record == NULL ? json_object_get(job, "data") : NULL;
@@ -53,7 +53,7 @@ json_t *gm_prompting_beyond_template(const char *folder, const json_t *job)
                      variables_field, variables);
 }
 
-static json_t *record_make(const struct gm_job *job)
+static json_t *prompt_settings_json(const struct gm_job *job)
 {
     const struct gm_job_data *data = &job->data;
     return json_pack("{s:I, s:o*, s:s*, s:o*}", "job_version", (json_int_t)job->version, "chat",
@@ -110,7 +110,7 @@ enum gm_status gm_prompting_make(const struct gm_job *job, struct gm_prompting *
 {
     json_t *const earlier[] = {gm_prompting_read(job->from), gm_prompting_read(job->base)};
     struct gm_model_files model = {0};
-    *out = (struct gm_prompting){.record = record_make(job)};
+    *out = (struct gm_prompting){.record = prompt_settings_json(job)};
     enum gm_status status =
         out->record != NULL ? GM_OK : gm_error_no_memory_for(err, "a model's files");
     if (status == GM_OK &&

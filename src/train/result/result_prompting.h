@@ -25,7 +25,7 @@ bool gm_prompting_is_original(const char *folder, const struct gm_model_files *g
    result in `folder`, except for those that its chat template has as defaults. GRPO's tools count
    among the variables. `job` is untrusted, and may be NULL. Returns NULL only if memory runs
    out. */
-json_t *gm_prompting_beyond_template(const char *folder, const json_t *job) GM_MUST_USE;
+json_t *gm_prompting_missing_defaults(const char *folder, const json_t *job) GM_MUST_USE;
 
 struct gm_prompting {
     json_t *record; /* the contents of prompt_defaults.json; NULL if the result has none */

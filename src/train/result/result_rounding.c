@@ -22,8 +22,8 @@ static double bf16_round_trip(float value)
 
 /* The initial weights are rounded too, so that their own rounding error does not count as part of
    the update. */
-void gm_rounding_add(struct gm_rounding *rounding, const float *start, const float *trained,
-                     uint64_t count)
+void gm_rounding_error_accumulate(struct gm_rounding *rounding, const float *start,
+                                  const float *trained, uint64_t count)
 {
     for (uint64_t i = 0; i < count; i++) {
         const double update = (double)trained[i] - (double)start[i];
@@ -43,7 +43,7 @@ enum gm_status gm_rounding_measure(struct gm_rounding *rounding, const struct gm
             const uint64_t part = count - first < PART ? count - first : PART;
             GM_TRY(gm_weight_read(origin, GM_DTYPE_F32, first, part, before, err));
             GM_TRY(gm_weight_read(&trained->params[i], GM_DTYPE_F32, first, part, after, err));
-            gm_rounding_add(rounding, before, after, part);
+            gm_rounding_error_accumulate(rounding, before, after, part);
         }
     }
     return GM_OK;

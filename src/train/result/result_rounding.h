@@ -15,8 +15,8 @@ struct gm_rounding {
     double kept, whole;
 };
 
-void gm_rounding_add(struct gm_rounding *rounding, const float *start, const float *trained,
-                     uint64_t count);
+void gm_rounding_error_accumulate(struct gm_rounding *rounding, const float *start,
+                                  const float *trained, uint64_t count);
 /* Adds to the measurement every parameter of `trained` that has an initial value in `start` (see
    gm_weights_start). */
 enum gm_status gm_rounding_measure(struct gm_rounding *rounding, const struct gm_weights *start,

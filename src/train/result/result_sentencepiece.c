@@ -42,7 +42,8 @@ static bool cache_search(struct gm_bytes tokenizer, struct gm_buf *out)
 
 /* Looks for the result's tokenizer.model among the pulled models. Only SentencePiece tokenizers
    need one, and among those that we read, only they have tokens for single bytes. */
-static bool pulled_find(const char *folder, struct gm_buf *out, struct gm_warnings *warnings)
+static bool pulled_tokenizer_find(const char *folder, struct gm_buf *out,
+                                  struct gm_warnings *warnings)
 {
     static const char byte_token[] = "\"<0x0A>\"";
     struct gm_buf tokenizer;
@@ -70,7 +71,7 @@ enum gm_status gm_sentencepiece_copy(const char *folder, const char *adapter, co
     gm_buf_init(&bytes, FILE_MAX);
     const bool found = file_read(adapter, gm_sentencepiece_file, &bytes) ||
                        (base != NULL ? file_read(base, gm_sentencepiece_file, &bytes)
-                                     : pulled_find(folder, &bytes, warnings));
+                                     : pulled_tokenizer_find(folder, &bytes, warnings));
     const enum gm_status status =
         found ? gm_file_write(path, 0644, gm_buf_view(&bytes), err) : GM_OK;
     gm_buf_fini(&bytes);

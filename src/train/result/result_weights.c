@@ -49,8 +49,8 @@ static enum gm_status bf16_values_write(const float *values, uint64_t count,
 }
 
 /* Copies a tensor from its source file. 16-bit values keep their type, and are copied as bytes. */
-static enum gm_status source_write(const struct piece *piece, struct gm_safetensors_writer *writer,
-                                   struct gm_error *err)
+static enum gm_status source_tensor_copy(const struct piece *piece,
+                                         struct gm_safetensors_writer *writer, struct gm_error *err)
 {
     const struct gm_weight *source = &piece->source;
     const uint64_t count = gm_tensor_count(&piece->desc);
@@ -73,8 +73,8 @@ static enum gm_status source_write(const struct piece *piece, struct gm_safetens
     return status;
 }
 
-static enum gm_status update_measure(const struct plan *plan, uint32_t target, const float *merged,
-                                     struct gm_error *err)
+static enum gm_status update_rounding_measure(const struct plan *plan, uint32_t target,
+                                              const float *merged, struct gm_error *err)
 {
     const struct gm_pretrained *model = plan->merged;
     const struct gm_param *param = gm_adapter_target(model->model, target);
@@ -86,7 +86,7 @@ static enum gm_status update_measure(const struct plan *plan, uint32_t target, c
         return gm_error_no_memory_for(err, "a model's weights");
     const enum gm_status status =
         gm_weights_read(model->weights, gm_adapter_origin(model->model, param), start, err);
-    gm_rounding_add(plan->rounding, start, merged, gm_tensor_count(&param->desc));
+    gm_rounding_error_accumulate(plan->rounding, start, merged, gm_tensor_count(&param->desc));
     gm_mem_free(start);
     return status;
 }
@@ -101,7 +101,7 @@ static enum gm_status merged_tensor_write(const struct plan *plan, const struct 
         return gm_error_no_memory_for(err, "a model's weights");
     enum gm_status status = gm_pretrained_read(plan->merged, piece->target, data, err);
     if (status == GM_OK && plan->rounding != NULL)
-        status = update_measure(plan, piece->target, data, err);
+        status = update_rounding_measure(plan, piece->target, data, err);
     if (status == GM_OK)
         status = piece->desc.dtype == GM_DTYPE_BF16
                      ? bf16_values_write(data, count, writer, err)
@@ -167,7 +167,7 @@ static enum gm_status expert_weights_add(struct plan *plan, const struct gm_weig
 
 /* Adds the vision tower's tensors. Quantized matrices are decoded, so their scales
    ("x.weight.absmax") are left out. So are integer buffers, which transformers computes itself. */
-static enum gm_status tower_add(struct plan *plan, struct gm_error *err)
+static enum gm_status vision_tower_add(struct plan *plan, struct gm_error *err)
 {
     for (uint32_t i = 0; plan->tower != NULL && i < plan->tower->file->count; i++) {
         const struct gm_safetensors_entry *entry = &plan->tower->file->entries[i];
@@ -209,15 +209,15 @@ static enum gm_status writer_new(const struct plan *plan, const char *path,
 }
 
 /* Adds the vision tower, writes the file, and frees the plan. */
-static enum gm_status plan_finish(struct plan *plan, const char *path, struct gm_error *err)
+static enum gm_status plan_write_and_free(struct plan *plan, const char *path, struct gm_error *err)
 {
     struct gm_safetensors_writer *writer = NULL;
-    enum gm_status status = tower_add(plan, err);
+    enum gm_status status = vision_tower_add(plan, err);
     if (status == GM_OK)
         status = writer_new(plan, path, &writer, err);
     for (uint32_t i = 0; i < plan->count && status == GM_OK; i++) {
         const struct piece *piece = &plan->pieces[i];
-        status = piece->source.entry != NULL ? source_write(piece, writer, err)
+        status = piece->source.entry != NULL ? source_tensor_copy(piece, writer, err)
                                              : merged_tensor_write(plan, piece, writer, err);
     }
     gm_mem_free(plan->pieces);
@@ -237,7 +237,7 @@ enum gm_status gm_result_weights_rewrite(const char *path, const struct gm_weigh
     for (uint32_t i = 0; i < file->count && status == GM_OK; i++)
         source_add(&plan, &(struct gm_weight){.file = file, .entry = &file->entries[i]});
     if (status == GM_OK)
-        status = plan_finish(&plan, path, err);
+        status = plan_write_and_free(&plan, path, err);
     gm_safetensors_close(file);
     return status;
 }
@@ -265,7 +265,7 @@ enum gm_status gm_result_weights_merge(const struct gm_pretrained *model,
                 found != UINT32_MAX ? found : model->model->param_count;
     }
     if (status == GM_OK)
-        return plan_finish(&plan, path, err);
+        return plan_write_and_free(&plan, path, err);
     gm_mem_free(plan.pieces);
     return status;
 }

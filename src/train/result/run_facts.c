@@ -16,9 +16,9 @@ struct gm_best gm_run_best_reward(const struct gm_reward_history *rewards)
     for (size_t i = 0; rewards != NULL && i < rewards->count; i++) {
         const struct gm_reward_point *point = &rewards->points[i];
         if (lost && point->step > rewards->saved_step)
-            (void)gm_best_add(&best, rewards->saved_step, -rewards->saved_reward);
+            (void)gm_best_update_if_lower(&best, rewards->saved_step, -rewards->saved_reward);
         if (point->validation)
-            (void)gm_best_add(&best, point->step, -gm_mean_value(point->reward));
+            (void)gm_best_update_if_lower(&best, point->step, -gm_mean_value(point->reward));
     }
     return best;
 }
@@ -28,8 +28,8 @@ static bool reward_got_worse(const struct gm_run_facts *run, char text[static GM
     double means[] = {gm_reward_history_mean_at(run->rewards, 0, true),
                       gm_reward_history_mean_at(run->rewards, run->step, true)};
     const bool validated = !isnan(means[0]) && !isnan(means[1]);
-    const bool fell =
-        validated ? means[1] < means[0] : gm_reward_history_falls(run->rewards, run->step, means);
+    const bool fell = validated ? means[1] < means[0]
+                                : gm_reward_history_is_declining(run->rewards, run->step, means);
     char best[64] = "no step beat the start";
     if (run->best.step != 0 && -run->best.loss > means[0])
         (void)snprintf(best, sizeof best, "step %u beat the start", run->best.step);

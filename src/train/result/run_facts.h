@@ -26,7 +26,7 @@ struct gm_run_facts {
     bool merge, half; /* whether to merge the adapter, and to round to bf16 */
 
     const char *release; /* the version of Gradmill that writes the result */
-    json_t *origin;      /* from gm_origin_make; NULL if unknown */
+    json_t *origin;      /* from gm_origin_record_make; NULL if unknown */
     json_t *states;      /* a list of {"step": N, "root": HEX}, or NULL */
     /* NULL, or the broker's report: the id of its "job", the "date", its "assurance" with a
        sentence on each line, and the flags "doubtful", "disputed" and "unconfirmed". */

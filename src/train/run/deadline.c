@@ -9,7 +9,7 @@ enum { MARGIN_MAX_MS = 30000, POLL_MS = 50 };
 
 /* Returns the time to reserve for some work and for saving afterwards. Step times vary a little,
    while a file system that many jobs share varies much. */
-static uint64_t needed_ms(const struct gm_deadline_state *state, uint64_t work_ms)
+static uint64_t time_to_reserve_ms(const struct gm_deadline_state *state, uint64_t work_ms)
 {
     return work_ms + work_ms / 4 + 2 * state->save_ms;
 }
@@ -21,15 +21,15 @@ bool gm_deadline_allows(const struct gm_deadline_state *state, uint64_t work_ms,
     if (limit->end_ms == 0 || !state->advanced)
         return true;
     const uint64_t margin_ms = gm_u64_min((limit->end_ms - limit->begin_ms) / 10, MARGIN_MAX_MS);
-    return now_ms + needed_ms(state, work_ms) + margin_ms < limit->end_ms;
+    return now_ms + time_to_reserve_ms(state, work_ms) + margin_ms < limit->end_ms;
 }
 
 bool gm_deadline_outlasts_grace(const struct gm_deadline_state *state, uint64_t work_ms)
 {
     /* If saving alone is too slow for the grace period, saving before each short step would only
        replace training with writing. */
-    return state->limit.grace_ms != 0 && needed_ms(state, work_ms) > state->limit.grace_ms &&
-           work_ms >= state->save_ms;
+    return state->limit.grace_ms != 0 &&
+           time_to_reserve_ms(state, work_ms) > state->limit.grace_ms && work_ms >= state->save_ms;
 }
 
 /* A batch scheduler sends its warning signal some time before the limit, so the whole last quarter
@@ -54,11 +54,12 @@ static void limit_too_short_warn(struct gm_deadline *deadline)
     if (deadline->warned || !gm_deadline_is_too_short(&deadline->state, clock_ms()))
         return;
     deadline->warned = true;
-    gm_call_event(deadline->call,
-                  json_pack("{s:s, s:s, s:s, s:b}", "event", "log", "level", "warning", "text",
-                            "the time limit is too short: most of it has passed before the first "
-                            "step has ended, and the run goes on until then",
-                            "limit_too_short", true));
+    gm_call_event_emit(
+        deadline->call,
+        json_pack("{s:s, s:s, s:s, s:b}", "event", "log", "level", "warning", "text",
+                  "the time limit is too short: most of it has passed before the first "
+                  "step has ended, and the run goes on until then",
+                  "limit_too_short", true));
 }
 
 static void *alarm_main(void *arg)

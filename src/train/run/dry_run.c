@@ -28,20 +28,20 @@ struct telling {
     json_t *warnings; /* a JSON object used as the set of lines that are warnings */
 };
 
-static void warning_note(void *ctx, const char *line)
+static void warning_record(void *ctx, const char *line)
 {
     const struct telling *to = ctx;
     (void)json_object_set_new_nocheck(to->warnings, line, json_null());
 }
 
-static void line_tell(void *ctx, const char *line)
+static void log_event_emit(void *ctx, const char *line)
 {
     const struct telling *to = ctx;
     const bool warns = gm_warning_text(line) != NULL || json_object_get(to->warnings, line) != NULL;
     const char *text = gm_warning_text(line) != NULL ? gm_warning_text(line) : line;
-    gm_call_event(to->call, json_pack("{s:s, s:s, s:o, s:o}", "event", "log", "level",
-                                      warns ? "warning" : "info", "text", gm_value_text(text),
-                                      "line", gm_value_text(line)));
+    gm_call_event_emit(to->call, json_pack("{s:s, s:s, s:o, s:o}", "event", "log", "level",
+                                           warns ? "warning" : "info", "text", gm_value_text(text),
+                                           "line", gm_value_text(line)));
 }
 
 static void GM_PRINTF(2, 3) line_printf(struct telling *to, const char *format, ...)
@@ -51,7 +51,7 @@ static void GM_PRINTF(2, 3) line_printf(struct telling *to, const char *format, 
     va_start(arguments, format);
     (void)vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
-    line_tell(to, line);
+    log_event_emit(to, line);
 }
 
 static double recompute_share(const struct gm_local_memory *memory)
@@ -73,8 +73,8 @@ void gm_dry_run_events_send(struct gm_call *call, const struct gm_composed *comp
     const struct gm_device_notes notes = gm_call_device_notices(call);
     struct gm_device_info info;
     device->ops->info(device, &info);
-    gm_composed_warn(composed, warning_note, &to);
-    gm_composed_describe(composed, line_tell, &to);
+    gm_composed_warn(composed, warning_record, &to);
+    gm_composed_describe(composed, log_event_emit, &to);
     line_printf(&to, "%s: %" PRIu64 " parameters in %u tensor%s on %s, %u thread%s, %s",
                 recipe->name, gm_model_element_count(composed->model), recipe->param_count,
                 gm_text_s(recipe->param_count), info.name, info.thread_count,
@@ -203,8 +203,8 @@ static json_t *text_json(const struct gm_composed *composed, json_t *samples)
         facts->unlike_tail > 0, "lengths", lengths_json(facts), "samples", samples);
 }
 
-static enum gm_status text_add(json_t *report, const struct gm_composed *composed,
-                               struct gm_error *err)
+static enum gm_status text_report_add(json_t *report, const struct gm_composed *composed,
+                                      struct gm_error *err)
 {
     struct gm_model_files files;
     GM_TRY(gm_compose_files_open(composed->job, &files, err));
@@ -228,7 +228,7 @@ static json_t *prompt_json(const struct gm_token_io *speech, const struct gm_dec
         char id[16];
         struct gm_bytes text = {(const uint8_t *)id, 1};
         if (speech->kind == GM_TOKEN_IO_WORDS)
-            text = gm_tokenizer_text(speech->voice.tokenizer, prompt->tokens[i]);
+            text = gm_tokenizer_token_text(speech->voice.tokenizer, prompt->tokens[i]);
         else if (speech->kind == GM_TOKEN_IO_BYTES)
             id[0] = (char)prompt->tokens[i];
         else
@@ -272,7 +272,7 @@ static enum gm_status prompts_add(json_t *report, const struct gm_composed *comp
 /* ---- the job ---- */
 
 /* Returns the shape of the job's packed steps as JSON, or NULL if its steps are not packed. */
-static json_t *packed_json(const struct gm_composed *composed)
+static json_t *packed_shape_json(const struct gm_composed *composed)
 {
     const struct gm_batching *plan = &composed->batches.training;
     const struct gm_packed_shape *shape = &plan->shape;
@@ -281,7 +281,7 @@ static json_t *packed_json(const struct gm_composed *composed)
     return json_pack("{s:f, s:o, s:o, s:o, s:o*}", "batch",
                      (double)composed->text.packed / plan->steps, "rows", u64_json(shape->rows),
                      "row_tokens", u64_json(shape->length), "head_positions",
-                     u64_json(gm_packed_head_tokens(shape)), "distinct_tokens",
+                     u64_json(gm_packed_head_token_count(shape)), "distinct_tokens",
                      shape->distinct > 0 ? u64_json(shape->distinct) : NULL);
 }
 
@@ -306,7 +306,7 @@ static json_t *report_json(const struct gm_composed *composed, const struct gm_l
         report,
         json_pack("{s:o, s:o, s:o*}", "version", u64_json(composed->job->version), "real_tokens",
                   u64_json((uint64_t)llround((double)tokens * gm_composed_real_share(composed))),
-                  "packed", packed_json(composed)));
+                  "packed", packed_shape_json(composed)));
     return gm_value_diloco_add(report, &recipe->diloco);
 }
 
@@ -319,11 +319,11 @@ enum gm_status gm_dry_run_report(struct gm_call *call, const char *job_path,
     struct gm_device_info info;
     device->ops->info(device, &info);
     GM_TRY(gm_reward_weights_check(call, composed->job, err));
-    GM_TRY(gm_local_memory_least(composed, device, info.host_memory_bytes, &least, err));
+    GM_TRY(gm_local_memory_minimum_plan(composed, device, info.host_memory_bytes, &least, err));
     json_t *report = report_json(composed, &placed->memory, least.peak_bytes);
     const enum gm_status status =
         composed->prompts != NULL ? prompts_add(report, composed, &placed->memory, err)
-        : composed->job->data.kind == GM_DATA_TEXT ? text_add(report, composed, err)
+        : composed->job->data.kind == GM_DATA_TEXT ? text_report_add(report, composed, err)
                                                    : GM_OK;
     if (status != GM_OK) {
         json_decref(report);
@@ -338,8 +338,8 @@ enum gm_status gm_dry_run_report(struct gm_call *call, const char *job_path,
                : gm_local_refuse_too_large(job_path, composed, device, &placed->memory, err);
 }
 
-enum gm_status gm_outline_use(struct gm_call *call, const struct gm_job_source *job,
-                              gm_outline_fn *use, void *ctx, struct gm_error *err)
+enum gm_status gm_job_outline_visit(struct gm_call *call, const struct gm_job_source *job,
+                                    gm_outline_fn *use, void *ctx, struct gm_error *err)
 {
     char *scratch;
     struct gm_blob_store *store = NULL;
@@ -380,5 +380,5 @@ static enum gm_status outline_report(void *call, const struct gm_composed *compo
 enum gm_status gm_dry_run(struct gm_call *call, const struct gm_job_source *job,
                           struct gm_error *err)
 {
-    return gm_outline_use(call, job, outline_report, call, err);
+    return gm_job_outline_visit(call, job, outline_report, call, err);
 }

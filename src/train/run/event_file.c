@@ -69,7 +69,7 @@ static uint32_t checksum(const uint8_t *data, size_t size_bytes)
     return (crc >> 15 | crc << 17) + 0xa282ead8u;
 }
 
-static void checked_write(FILE *file, const uint8_t *data, size_t size_bytes)
+static void checksummed_write(FILE *file, const uint8_t *data, size_t size_bytes)
 {
     uint8_t sum[4];
     gm_store_u32(sum, checksum(data, size_bytes));
@@ -96,8 +96,8 @@ static void event_write(struct gm_file *file, uint32_t step, uint8_t key, const 
     number_add(&event, EVENT_STEP, step);
     bytes_add(&event, key, data, size_bytes);
     gm_store_u64(length, event.size_bytes);
-    checked_write(gm_file_stdio(file), length, sizeof length);
-    checked_write(gm_file_stdio(file), event.data, event.size_bytes);
+    checksummed_write(gm_file_stdio(file), length, sizeof length);
+    checksummed_write(gm_file_stdio(file), event.data, event.size_bytes);
 }
 
 static void old_event_files_remove(const char *runs)

@@ -59,7 +59,7 @@ static enum gm_status same_run_check(struct gm_call *call, struct finished *run,
     GM_TRY(best_read(run, err));
     if (record->step < gm_best_last_step(&evaluations, run->best))
         return gm_error_set(err, GM_EXISTS, "it holds this job only up to step %lld", record->step);
-    return gm_subject_check(run->folder, record->files, call->cancelled, err);
+    return gm_subject_files_verify(run->folder, record->files, call->cancelled, err);
 }
 
 /* Rebuilds the finished run's JSON result, except for the fields that only the run itself could
@@ -87,9 +87,9 @@ static json_t *result_json(const struct finished *run)
         json_t *value = json_object_get(run->record.figures, figures[i]);
         (void)json_object_set(result, figures[i], value != NULL ? value : json_null());
     }
-    result = gm_reward_point_add(gm_value_diloco_add(result, &recipe->diloco), &run->rewards,
-                                 (uint32_t)step, false);
-    return gm_reward_outcome_add(result, &run->rewards, (uint32_t)step);
+    result = gm_reward_step_metrics_add(gm_value_diloco_add(result, &recipe->diloco), &run->rewards,
+                                        (uint32_t)step, false);
+    return gm_reward_summary_add(result, &run->rewards, (uint32_t)step);
 }
 
 enum gm_status gm_finished_result_adopt(struct gm_call *call, const char *folder,

@@ -88,8 +88,8 @@ static void line_log(void *call, const char *line)
                 warning != NULL ? warning : line);
 }
 
-static enum gm_status grad_do(struct grad *grad, const char *job_path, const char *scratch,
-                              struct gm_error *err)
+static enum gm_status job_gradients_compute(struct grad *grad, const char *job_path,
+                                            const char *scratch, struct gm_error *err)
 {
     const struct gm_args *args = &grad->call->args;
     uint64_t step;
@@ -120,7 +120,7 @@ enum gm_status gm_grad_run(struct gm_call *call, void *job_path, struct gm_error
         return gm_error_set(err, GM_USAGE, "grad needs a job file");
     GM_TRY(paths_read(&grad, err));
     GM_TRY(gm_scratch_make(&scratch, err));
-    const enum gm_status status = grad_do(&grad, path, scratch, err);
+    const enum gm_status status = job_gradients_compute(&grad, path, scratch, err);
     gm_local_free(grad.local);
     if (grad.device != NULL)
         grad.device->ops->close(grad.device);

@@ -274,12 +274,12 @@ static void curve_read(const struct gm_loss_log *log, struct curve *out)
     gm_file_close(&file);
 }
 
-static double x_of(const struct curve *curve, double step)
+static double step_to_plot_x(const struct curve *curve, double step)
 {
     return LEFT + (WIDTH - LEFT - RIGHT) * step / curve->steps;
 }
 
-static double y_of(const struct curve *curve, double loss)
+static double loss_to_plot_y(const struct curve *curve, double loss)
 {
     return TOP + (HEIGHT - TOP - BOTTOM) * (curve->high - loss) / (curve->high - curve->low);
 }
@@ -306,7 +306,7 @@ static void axes_put(struct gm_buf *out, const struct curve *curve)
     const double step_tick = fmax(1, tick_choose(curve->steps));
     const double first = ceil(curve->low / loss_tick);
     for (int i = 0; (first + i) * loss_tick <= curve->high; i++) {
-        const double loss = (first + i) * loss_tick, y = y_of(curve, loss);
+        const double loss = (first + i) * loss_tick, y = loss_to_plot_y(curve, loss);
         gm_plot_put(out,
                     "<path d=\"M%d %.1fH%d\" stroke=\"#c9ced6\"/>\n"
                     "<text x=\"%d\" y=\"%.1f\" text-anchor=\"end\">%.3g</text>\n",
@@ -314,13 +314,13 @@ static void axes_put(struct gm_buf *out, const struct curve *curve)
     }
     for (int i = 0; i * step_tick <= curve->steps; i++)
         gm_plot_put(out, "<text x=\"%.1f\" y=\"%d\" text-anchor=\"middle\">%.0f</text>\n",
-                    x_of(curve, i * step_tick), HEIGHT - BOTTOM + 18, i * step_tick);
+                    step_to_plot_x(curve, i * step_tick), HEIGHT - BOTTOM + 18, i * step_tick);
     gm_plot_put(out, "<text x=\"%d\" y=\"%d\" text-anchor=\"middle\">%s</text>\n",
                 (WIDTH + LEFT - RIGHT) / 2, HEIGHT - 10, curve->rounds ? "rounds" : "steps");
 }
 
-static void line_put(struct gm_buf *out, const struct curve *curve, uint32_t function,
-                     bool validation, const char *colour)
+static void svg_line_write(struct gm_buf *out, const struct curve *curve, uint32_t function,
+                           bool validation, const char *colour)
 {
     const size_t every = curve->count / (1 + curve->function_count) / POINTS_MAX + 1;
     size_t seen = 0;
@@ -332,7 +332,7 @@ static void line_put(struct gm_buf *out, const struct curve *curve, uint32_t fun
             (!validation && seen++ % every != 0))
             continue;
         gm_plot_put(out, "%c%.1f %.1f", out->data[out->size_bytes - 1] == '"' ? 'M' : 'L',
-                    x_of(curve, entry->step), y_of(curve, entry->loss));
+                    step_to_plot_x(curve, entry->step), loss_to_plot_y(curve, entry->loss));
     }
     gm_plot_put(out, "\"/>\n");
 }
@@ -347,8 +347,8 @@ static void reward_curves_put(struct gm_buf *out, const struct curve *curve)
         gm_plot_put(out,
                     "<text x=\"%d\" y=\"%u\" fill=\"%s\">%s</text>\n<g stroke-dasharray=\"5 3\">\n",
                     LEFT, HEIGHT + i * LEGEND_ROW, colour, curve->rewards->names[i]);
-        line_put(out, curve, i + 1, false, colour);
-        line_put(out, curve, i + 1, true, colour);
+        svg_line_write(out, curve, i + 1, false, colour);
+        svg_line_write(out, curve, i + 1, true, colour);
         gm_plot_put(out, "</g>\n");
     }
 }
@@ -374,8 +374,8 @@ static void drawing_make(struct gm_buf *out, const struct curve *curve, const ch
                 : curve->entries[0].validation ? "validation reward"
                                                : "");
     axes_put(out, curve);
-    line_put(out, curve, 0, false, "#1f5fa8");
-    line_put(out, curve, 0, true, "#b8500f");
+    svg_line_write(out, curve, 0, false, "#1f5fa8");
+    svg_line_write(out, curve, 0, true, "#b8500f");
     reward_curves_put(out, curve);
     gm_plot_put(out, "</g>\n</svg>\n");
 }

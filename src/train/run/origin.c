@@ -38,7 +38,7 @@ json_t *gm_origin_make_or_warn(struct gm_call *call, const struct gm_composed *c
 {
     struct gm_error why;
     json_t *origin;
-    if (gm_origin_make(composed->job, NULL, &origin, &why) == GM_OK &&
+    if (gm_origin_record_make(composed->job, NULL, &origin, &why) == GM_OK &&
         size_check(origin, &why) == GM_OK) {
         (void)json_object_set_new(origin, "samples", gm_result_samples_describe(composed));
         return origin;
@@ -92,7 +92,8 @@ json_t *gm_origin_find(const struct gm_hash *recipe, const char *folder)
 
 enum { NOTE_CHARS = (2 * GM_ID_BYTES) + sizeof "job-.json" };
 
-static const char *note_name(char out[static NOTE_CHARS], const uint8_t job[static GM_ID_BYTES])
+static const char *job_note_file_name(char out[static NOTE_CHARS],
+                                      const uint8_t job[static GM_ID_BYTES])
 {
     char hex[(2 * GM_ID_BYTES) + 1];
     gm_hex_encode(hex, job, GM_ID_BYTES);
@@ -100,7 +101,7 @@ static const char *note_name(char out[static NOTE_CHARS], const uint8_t job[stat
     return out;
 }
 
-static json_t *note_make(const struct gm_key_public *broker)
+static json_t *broker_note_json(const struct gm_key_public *broker)
 {
     return json_pack("{s:o}", "broker", gm_json_hex(broker->bytes, sizeof broker->bytes));
 }
@@ -109,10 +110,11 @@ bool gm_origin_has_other_broker(const struct gm_hash *recipe, const uint8_t job[
                                 const struct gm_key_public *broker)
 {
     char path[GM_PATH_MAX], name[NOTE_CHARS];
-    json_t *noted = NULL, *asked = note_make(broker);
-    const bool elsewhere = cached_folder(path, recipe) != NULL &&
-                           gm_provenance_load(path, note_name(name, job), &noted, NULL) == GM_OK &&
-                           !json_equal(noted, asked);
+    json_t *noted = NULL, *asked = broker_note_json(broker);
+    const bool elsewhere =
+        cached_folder(path, recipe) != NULL &&
+        gm_provenance_load(path, job_note_file_name(name, job), &noted, NULL) == GM_OK &&
+        !json_equal(noted, asked);
     json_decref(asked);
     json_decref(noted);
     return elsewhere;
@@ -127,18 +129,18 @@ void gm_origin_broker_record(const struct gm_hash *recipe, const uint8_t job[sta
         origin = json_pack("{s:o}", "recipe", gm_json_hex(recipe->bytes, GM_HASH_SIZE));
         (void)cache_save(origin, recipe, NULL);
     }
-    json_t *note = note_make(broker);
+    json_t *note = broker_note_json(broker);
     if (cached_folder(path, recipe) != NULL)
-        (void)!gm_provenance_save(note, path, note_name(name, job), NULL);
+        (void)!gm_provenance_save(note, path, job_note_file_name(name, job), NULL);
     json_decref(note);
     json_decref(origin);
 }
 
 /* Composes the job from `source`, and checks that it gives `recipe`. If the job could be read, *fed
    gets the recipe's `fed` flag. */
-static enum gm_status source_match(struct gm_call *call, const struct gm_job_source *source,
-                                   const struct gm_hash *recipe, json_t **origin, bool *fed,
-                                   struct gm_error *err)
+static enum gm_status source_recipe_check(struct gm_call *call, const struct gm_job_source *source,
+                                          const struct gm_hash *recipe, json_t **origin, bool *fed,
+                                          struct gm_error *err)
 {
     char *folder;
     struct gm_blob_store *store = NULL;
@@ -166,12 +168,12 @@ enum gm_status gm_origin_match(struct gm_call *call, const struct gm_hash *recip
     struct gm_job_source source = gm_args_job(&call->args, gm_args_value(&call->args, "--job"));
     source.has_rewards = source.feeds = true;
     bool fed = false;
-    const enum gm_status status = source_match(call, &source, recipe, origin, &fed, err);
+    const enum gm_status status = source_recipe_check(call, &source, recipe, origin, &fed, err);
     /* If the recipe differs, retry the way earlier releases read the files. For a GRPO or
        generation job, they differed only in its prompts and answers. */
     source.uncorrected_prompts = fed;
     source.as_released = !fed;
-    if (status == GM_OK || source_match(call, &source, recipe, origin, &fed, NULL) != GM_OK)
+    if (status == GM_OK || source_recipe_check(call, &source, recipe, origin, &fed, NULL) != GM_OK)
         return status;
     gm_call_log(call, GM_LOG_WARN,
                 "this is the job as an earlier release read its files, without the "

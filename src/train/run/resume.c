@@ -21,7 +21,7 @@ enum gm_status gm_resume_folder_open(struct gm_args *args, const char *out, bool
     const bool resume = gm_args_has(args, "--resume"), overwrite = gm_args_has(args, "--overwrite");
     if (resume && overwrite)
         return gm_error_set(err, GM_USAGE, "give only one of --resume and --overwrite");
-    GM_TRY(gm_train_over_ssh_refuse(out, err));
+    GM_TRY(gm_train_no_ssh_run_check(out, err));
     const bool stopped = gm_pretrained_has(out, "state/checkpoint.cbor");
     const bool used = stopped || gm_finished_run_exists(out);
     GM_TRY(gm_outdir_open(dir, out,
@@ -35,8 +35,9 @@ enum gm_status gm_resume_folder_open(struct gm_args *args, const char *out, bool
                : GM_OK;
 }
 
-struct gm_job_source gm_resume_source(const struct gm_args *args, const struct gm_outdir *dir,
-                                      struct gm_job_source source)
+struct gm_job_source gm_resume_job_source_adjust(const struct gm_args *args,
+                                                 const struct gm_outdir *dir,
+                                                 struct gm_job_source source)
 {
     const bool resumes = gm_args_has(args, "--resume");
     source.as_released =
@@ -58,8 +59,8 @@ enum gm_status gm_resume_clear(struct gm_call *call, const struct gm_outdir *dir
 
 /* Writes run.json. The options are spelled as in the Python package, which reads them from
    there. */
-static enum gm_status run_write(const struct gm_outdir *dir, const struct gm_saver *saver,
-                                struct gm_error *err)
+static enum gm_status run_json_write(const struct gm_outdir *dir, const struct gm_saver *saver,
+                                     struct gm_error *err)
 {
     const struct gm_job *job = saver->local->composed->job;
     json_t *run =
@@ -150,7 +151,7 @@ static void options_compare(struct gm_call *call, const struct gm_json *run,
 
 /* ---- starting or resuming ---- */
 
-static void start_over_tell(struct gm_call *call, const struct gm_outdir *dir,
+static void start_over_warn(struct gm_call *call, const struct gm_outdir *dir,
                             const struct gm_saver *saver, const struct gm_error *why)
 {
     const uint32_t newest = gm_saver_newest_step(saver);
@@ -167,7 +168,7 @@ static void start_over_tell(struct gm_call *call, const struct gm_outdir *dir,
                 damaged ? why->text : dir->path, damaged ? "" : " has no state to resume", unused);
 }
 
-static void resumption_tell(struct gm_call *call, const struct gm_local *local)
+static void resumption_log(struct gm_call *call, const struct gm_local *local)
 {
     const struct gm_recipe *recipe = &local->composed->recipe;
     gm_call_log(call, GM_LOG_INFO, "resuming after %s %u of %u",
@@ -191,10 +192,10 @@ static enum gm_status state_resume(struct gm_call *call, const struct gm_outdir 
         options_compare(call, run, saver);
     if (status == GM_OK) {
         gm_states_load(saver->states, dir->state, saver->local->step);
-        resumption_tell(call, saver->local);
+        resumption_log(call, saver->local);
         return GM_OK;
     }
-    start_over_tell(call, dir, saver, err);
+    start_over_warn(call, dir, saver, err);
     return gm_local_start(saver->local, err);
 }
 
@@ -209,7 +210,7 @@ enum gm_status gm_resume_begin(struct gm_call *call, const struct gm_outdir *dir
     GM_TRY(status);
     const struct gm_job *job = saver->local->composed->job;
     if (!job->source.as_released)
-        return run_write(dir, saver, err);
+        return run_json_write(dir, saver, err);
     if (job->base != NULL)
         gm_call_log(call, GM_LOG_WARN,
                     "an earlier release began this run, so its files are read as they were then, "
@@ -232,7 +233,7 @@ bool gm_train_ssh_run_exists(const char *out)
     return gm_pretrained_has(out, "pool/" GM_PRIVATE_POOL_MARK);
 }
 
-enum gm_status gm_train_over_ssh_refuse(const char *out, struct gm_error *err)
+enum gm_status gm_train_no_ssh_run_check(const char *out, struct gm_error *err)
 {
     if (!gm_train_ssh_run_exists(out))
         return GM_OK;

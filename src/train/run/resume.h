@@ -14,7 +14,7 @@
 /* Returns whether the output folder has an unfinished run that was started with --ssh. */
 bool gm_train_ssh_run_exists(const char *out);
 /* Returns GM_EXISTS if the output folder has an unfinished run that was started with --ssh. */
-enum gm_status gm_train_over_ssh_refuse(const char *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_train_no_ssh_run_check(const char *out, struct gm_error *err) GM_MUST_USE;
 
 /* Opens the output folder. With `continues`, the call needs no --resume: that option is added if a
    run has begun there, and a finished run is left for the caller to check (finished.h). */
@@ -23,8 +23,9 @@ enum gm_status gm_resume_folder_open(struct gm_args *args, const char *out, bool
 /* Returns `source` with the rules by which the folder's stopped run read its files. A checkpoint
    without run.json is from an earlier release, so the resumed run reads the files as that release
    did. */
-struct gm_job_source gm_resume_source(const struct gm_args *args, const struct gm_outdir *dir,
-                                      struct gm_job_source source);
+struct gm_job_source gm_resume_job_source_adjust(const struct gm_args *args,
+                                                 const struct gm_outdir *dir,
+                                                 struct gm_job_source source);
 /* For --overwrite: removes what an earlier run has left in the folder. */
 enum gm_status gm_resume_clear(struct gm_call *call, const struct gm_outdir *dir,
                                const struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;

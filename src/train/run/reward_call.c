@@ -142,8 +142,8 @@ enum gm_status gm_reward_call(struct gm_call *call, const struct gm_composed *co
         return gm_error_no_memory(err);
     for (size_t i = 0; i < count; i++)
         rewards[i] = NAN;
-    enum gm_status status =
-        gm_call_reward(call, batch_make(composed, rollouts, lines), rewards, rollouts->count, err);
+    enum gm_status status = gm_call_rewards_compute(call, batch_make(composed, rollouts, lines),
+                                                    rewards, rollouts->count, err);
     for (uint32_t i = 0; status == GM_OK && i < rollouts->count; i++)
         status = line_rewards_set(call, composed->job->grpo.reward_weights, rewards + i,
                                   rollouts->count, json_array_get(lines, i), err);

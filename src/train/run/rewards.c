@@ -155,7 +155,7 @@ void gm_reward_record_remove(const char *folder)
 bool gm_reward_folder_is_uncorrected(const char *folder)
 {
     char *path = folder != NULL ? gm_path_join(folder, record_name) : NULL;
-    const bool uncorrected = gm_reward_record_is_uncorrected(path);
+    const bool uncorrected = gm_reward_file_is_old_format(path);
     gm_mem_free(path);
     return uncorrected;
 }
@@ -193,13 +193,13 @@ static float reward_of(const json_t *line)
 /* ---- reading recorded rewards ---- */
 
 /* Returns a batch's place: a sort key that ascends through rollouts.jsonl. */
-static uint64_t batch_place(struct gm_rollout_batch batch)
+static uint64_t batch_sort_key(struct gm_rollout_batch batch)
 {
     return (uint64_t)gm_rollout_batch_step(batch) << 32 | batch.validation;
 }
 
 /* Returns the place (sort key) of a recorded line's batch, or 0 if it belongs to none. */
-static uint64_t line_place(const json_t *line)
+static uint64_t line_sort_key(const json_t *line)
 {
     return (uint64_t)json_integer_value(json_object_get(line, "step")) << 32 |
            (uint32_t)json_integer_value(json_object_get(line, "validation"));
@@ -213,7 +213,7 @@ static enum gm_status lines_skip(struct gm_json_lines *lines, uint64_t place,
         const json_t *next;
         json_t *line;
         GM_TRY(gm_json_lines_peek(lines, &next, err));
-        if (line_place(next) == 0 || line_place(next) >= place)
+        if (line_sort_key(next) == 0 || line_sort_key(next) >= place)
             return GM_OK;
         if (history != NULL)
             GM_TRY(gm_reward_history_add(history, next, err));
@@ -294,7 +294,7 @@ static enum gm_status batch_read(const struct gm_reward_source *source, struct g
 enum gm_status gm_reward_source_seek(struct gm_reward_source *source, struct gm_rollout_batch batch,
                                      struct gm_error *err)
 {
-    if (batch_place(batch) < source->next_place) {
+    if (batch_sort_key(batch) < source->next_place) {
         gm_json_lines_close(&source->own);
         gm_json_lines_close(&source->given);
         gm_reward_history_fini(&source->history);
@@ -303,7 +303,7 @@ enum gm_status gm_reward_source_seek(struct gm_reward_source *source, struct gm_
             GM_TRY(gm_json_lines_open(&source->given, source->paths[GIVEN], NULL, err));
         GM_TRY(gm_json_lines_open(&source->own, source->paths[OWN], line_begins, err));
     }
-    source->next_place = batch_place(batch);
+    source->next_place = batch_sort_key(batch);
     return lines_skip(&source->own, source->next_place, &source->history, err);
 }
 
@@ -364,9 +364,11 @@ static enum gm_status rewards_find(struct gm_reward_source *source, const struct
     return GM_OK;
 }
 
-static enum gm_status lines_reward(struct gm_reward_source *source, struct gm_rollout_batch batch,
-                                   const struct tool_batch *tools, struct gm_rollouts *rollouts,
-                                   json_t *sampled, struct gm_error *err)
+static enum gm_status rollout_rewards_assign(struct gm_reward_source *source,
+                                             struct gm_rollout_batch batch,
+                                             const struct tool_batch *tools,
+                                             struct gm_rollouts *rollouts, json_t *sampled,
+                                             struct gm_error *err)
 {
     for (uint32_t i = 0; i < rollouts->count; i++)
         GM_TRY(gm_json_append(sampled,
@@ -414,12 +416,14 @@ static void no_advantage_warn(struct gm_reward_source *source, uint32_t step,
                     : "");
 }
 
-static enum gm_status batch_reward(struct gm_reward_source *source, struct gm_rollout_batch batch,
-                                   const struct tool_batch *tools, struct gm_rollouts *rollouts,
-                                   struct gm_error *err)
+static enum gm_status batch_rewards_assign(struct gm_reward_source *source,
+                                           struct gm_rollout_batch batch,
+                                           const struct tool_batch *tools,
+                                           struct gm_rollouts *rollouts, struct gm_error *err)
 {
     json_t *sampled = json_array();
-    const enum gm_status status = lines_reward(source, batch, tools, rollouts, sampled, err);
+    const enum gm_status status =
+        rollout_rewards_assign(source, batch, tools, rollouts, sampled, err);
     json_decref(sampled);
     source->next_place++;
     if (status == GM_OK && batch.validation == 0) {
@@ -429,11 +433,13 @@ static enum gm_status batch_reward(struct gm_reward_source *source, struct gm_ro
     return status;
 }
 
-enum gm_status gm_reward_source_get(struct gm_reward_source *source, struct gm_rollout_batch batch,
-                                    struct gm_rollouts *rollouts, struct gm_error *err)
+enum gm_status gm_reward_source_rollouts_score(struct gm_reward_source *source,
+                                               struct gm_rollout_batch batch,
+                                               struct gm_rollouts *rollouts, struct gm_error *err)
 {
     GM_TRY(gm_reward_source_seek(source, batch, err));
-    return batch_reward(source, batch, &(struct tool_batch){.episodes = NULL}, rollouts, err);
+    return batch_rewards_assign(source, batch, &(struct tool_batch){.episodes = NULL}, rollouts,
+                                err);
 }
 
 /* Reads the recorded lines of a batch with tools. If the file ends within the batch, they are
@@ -476,7 +482,7 @@ static enum gm_status episodes_begin(struct gm_reward_source *source, struct gm_
                             source->paths[GIVEN]);
     tools->episodes = gm_episodes_new(&composed->prompts->read.toolset,
                                       gm_composed_first_answer_number(composed, batch), count,
-                                      replays ? NULL : gm_call_tools, source->call);
+                                      replays ? NULL : gm_call_tools_run, source->call);
     if (tools->episodes == NULL)
         return gm_error_no_memory(err);
     for (uint32_t i = 0; replays && i < count; i++)
@@ -497,14 +503,14 @@ enum gm_status gm_reward_source_sample(struct gm_reward_source *source, struct g
     if (status == GM_OK)
         status = gm_local_episodes_sample(local, batch, tools.episodes, rollouts, err);
     if (status == GM_OK)
-        status = batch_reward(source, batch, &tools, rollouts, err);
+        status = batch_rewards_assign(source, batch, &tools, rollouts, err);
     gm_episodes_free(tools.episodes);
     json_decref(tools.lines);
     return status;
 }
 
-enum gm_status gm_reward_source_retract(struct gm_reward_source *source,
-                                        struct gm_rollout_batch batch, struct gm_error *err)
+enum gm_status gm_reward_source_truncate(struct gm_reward_source *source,
+                                         struct gm_rollout_batch batch, struct gm_error *err)
 {
     GM_TRY(gm_reward_source_seek(source, batch, err));
     return gm_json_lines_truncate(&source->own, err);
@@ -530,8 +536,8 @@ uint32_t gm_reward_last_step(const struct gm_reward_source *source, struct gm_be
     return gm_best_last_step(&view, best);
 }
 
-json_t *gm_reward_point_add(json_t *object, const struct gm_reward_history *history, uint32_t step,
-                            bool validation)
+json_t *gm_reward_step_metrics_add(json_t *object, const struct gm_reward_history *history,
+                                   uint32_t step, bool validation)
 {
     const struct gm_reward_point *point = gm_reward_history_find(history, step, validation);
     struct gm_log_figure figures[GM_LOG_REWARD_FIGURES_MAX];
@@ -541,7 +547,7 @@ json_t *gm_reward_point_add(json_t *object, const struct gm_reward_history *hist
     return object;
 }
 
-json_t *gm_reward_outcome_add(json_t *object, const struct gm_reward_history *history,
+json_t *gm_reward_summary_add(json_t *object, const struct gm_reward_history *history,
                               uint32_t step)
 {
     const struct gm_best best = gm_run_best_reward(history);
@@ -551,14 +557,15 @@ json_t *gm_reward_outcome_add(json_t *object, const struct gm_reward_history *hi
                               gm_value_number(gm_reward_history_mean_at(history, 0, true)),
                               "best_step", (json_int_t)best.step, "best_reward_validation",
                               gm_value_number(-best.loss)));
-    return gm_reward_point_add(object, history, step, true);
+    return gm_reward_step_metrics_add(object, history, step, true);
 }
 
-void gm_reward_evaluation_tell(const struct gm_reward_source *source, uint32_t step,
+void gm_reward_evaluation_emit(const struct gm_reward_source *source, uint32_t step,
                                uint32_t best_step, bool last)
 {
     json_t *event =
         json_pack("{s:s, s:I, s:n, s:b, s:b}", "event", "evaluation", "step", (json_int_t)step,
                   "loss_validation", "best", step > 0 && step == best_step, "last", last);
-    gm_call_event(source->call, gm_reward_point_add(event, &source->history, step, true));
+    gm_call_event_emit(source->call,
+                       gm_reward_step_metrics_add(event, &source->history, step, true));
 }

@@ -75,8 +75,10 @@ uint32_t gm_reward_last_step(const struct gm_reward_source *source, struct gm_be
 enum gm_status gm_reward_source_seek(struct gm_reward_source *source, struct gm_rollout_batch batch,
                                      struct gm_error *err) GM_MUST_USE;
 /* Sets the rewards and masks of the batch's answers, and records them. */
-enum gm_status gm_reward_source_get(struct gm_reward_source *source, struct gm_rollout_batch batch,
-                                    struct gm_rollouts *rollouts, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_reward_source_rollouts_score(struct gm_reward_source *source,
+                                               struct gm_rollout_batch batch,
+                                               struct gm_rollouts *rollouts,
+                                               struct gm_error *err) GM_MUST_USE;
 /* Generates the batch's answers on this machine, calling the job's tools, and then sets and records
    their rewards. Call gm_local_rollouts_fini in any case. */
 enum gm_status gm_reward_source_sample(struct gm_reward_source *source, struct gm_local *local,
@@ -84,24 +86,24 @@ enum gm_status gm_reward_source_sample(struct gm_reward_source *source, struct g
                                        struct gm_error *err) GM_MUST_USE;
 /* Removes a batch's answers, and all later ones, from the record. Afterwards the source may only be
    closed. */
-enum gm_status gm_reward_source_retract(struct gm_reward_source *source,
-                                        struct gm_rollout_batch batch,
-                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_reward_source_truncate(struct gm_reward_source *source,
+                                         struct gm_rollout_batch batch,
+                                         struct gm_error *err) GM_MUST_USE;
 /* Syncs the record to disk, and warns if it lacks answers of the first `steps` steps. */
 enum gm_status gm_reward_source_end(struct gm_reward_source *source, uint32_t steps,
                                     struct gm_error *err) GM_MUST_USE;
 
 /* Adds a step's reward metrics, if the history has them, to a JSON event or result. Returns
    `object`. */
-json_t *gm_reward_point_add(json_t *object, const struct gm_reward_history *history, uint32_t step,
-                            bool validation);
+json_t *gm_reward_step_metrics_add(json_t *object, const struct gm_reward_history *history,
+                                   uint32_t step, bool validation);
 /* Adds the first, best and last validation rewards of a run that ended after `step` steps to a JSON
    result. Returns `object`. */
-json_t *gm_reward_outcome_add(json_t *object, const struct gm_reward_history *history,
+json_t *gm_reward_summary_add(json_t *object, const struct gm_reward_history *history,
                               uint32_t step);
 
 /* Sends the event "evaluation". */
-void gm_reward_evaluation_tell(const struct gm_reward_source *source, uint32_t step,
+void gm_reward_evaluation_emit(const struct gm_reward_source *source, uint32_t step,
                                uint32_t best_step, bool last);
 
 #endif

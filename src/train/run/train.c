@@ -86,15 +86,15 @@ static enum gm_status model_checkpoint_save(struct gm_training *train, struct gm
         return GM_OK;
     GM_TRY(gm_saver_checkpoint_write(&train->saver, err));
     (void)snprintf(name, sizeof name, "checkpoint-%u", train->local->step);
-    gm_call_event(train->call, json_pack("{s:s, s:I, s:o}", "event", "checkpoint", "step",
-                                         (json_int_t)train->local->step, "path",
-                                         gm_training_folder_json(train, name)));
+    gm_call_event_emit(train->call, json_pack("{s:s, s:I, s:o}", "event", "checkpoint", "step",
+                                              (json_int_t)train->local->step, "path",
+                                              gm_training_folder_json(train, name)));
     return GM_OK;
 }
 
 /* Estimates an evaluation's duration. Until one has been measured, each of its tasks is assumed to
    take as long as a shard of a step. */
-static uint64_t evaluation_expect_ms(const struct gm_training *train)
+static uint64_t evaluation_estimate_ms(const struct gm_training *train)
 {
     const struct gm_recipe *recipe = &train->composed.recipe;
     const uint64_t shards =
@@ -110,7 +110,7 @@ static enum gm_status evaluate(struct gm_training *train, struct gm_error *err)
         return GM_OK;
     /* If the run stops now, NaN makes a resumed run evaluate first. */
     local->loss_validation = NAN;
-    GM_TRY(deadline_check(train, evaluation_expect_ms(train), err));
+    GM_TRY(deadline_check(train, evaluation_estimate_ms(train), err));
     const uint64_t begin_ns = gm_clock_monotonic_ns();
     GM_TRY(gm_local_evaluate(local, err));
     train->evaluation_ms = gm_u64_max(train->evaluation_ms, since_ms(begin_ns));
@@ -122,11 +122,12 @@ static enum gm_status evaluate(struct gm_training *train, struct gm_error *err)
     const bool best = local->step > 0 && local->best.step == local->step;
     if (best)
         GM_TRY(gm_saver_best_write(&train->saver, err));
-    gm_call_event(train->call, json_pack("{s:s, s:I, s:o, s:b, s:b, s:o*}", "event", "evaluation",
-                                         "step", (json_int_t)local->step, "loss_validation",
-                                         gm_value_number(local->loss_validation), "best", best,
-                                         "last", gm_training_is_done(train), "rewards",
-                                         gm_preference_rewards_json(&local->rewards)));
+    gm_call_event_emit(train->call,
+                       json_pack("{s:s, s:I, s:o, s:b, s:b, s:o*}", "event", "evaluation", "step",
+                                 (json_int_t)local->step, "loss_validation",
+                                 gm_value_number(local->loss_validation), "best", best, "last",
+                                 gm_training_is_done(train), "rewards",
+                                 gm_preference_rewards_json(&local->rewards)));
     return GM_OK;
 }
 
@@ -168,7 +169,7 @@ static enum gm_status step_run(struct gm_training *train, struct gm_error *err)
         .reward_std = train->rollouts.reward_std,
     };
     gm_loss_log_step(&train->log, local->step, figures);
-    gm_training_step_tell(train, &figures);
+    gm_training_step_emit(train, &figures);
     if (train->part.stepped != NULL)
         train->part.stepped(train->part.ctx, local->step);
     if (train->replay != NULL)
@@ -187,7 +188,7 @@ static bool model_checkpoint_due(const struct gm_training *train)
 /* Stops the run in an orderly way. The state is saved first, since whoever cancelled may not wait
    for long. Under a time limit no model folder is written after it, because no time was reserved
    for that. */
-static enum gm_status steps_stop(struct gm_training *train, struct gm_error *err)
+static enum gm_status early_stop_save(struct gm_training *train, struct gm_error *err)
 {
     const uint32_t step = train->local->step;
     const bool has_model = step > 0 && !has_limit(train);
@@ -197,7 +198,7 @@ static enum gm_status steps_stop(struct gm_training *train, struct gm_error *err
         GM_TRY(model_checkpoint_save(train, err));
     json_t *result = json_pack("{s:I, s:I}", "step", (json_int_t)step, "steps",
                                (json_int_t)train->composed.recipe.step_count);
-    GM_TRY(gm_call_result(train->call, gm_training_rounds_add(train, result), err));
+    GM_TRY(gm_call_result(train->call, gm_training_diloco_fields_add(train, result), err));
     char model[GM_ERROR_TEXT_SIZE] = "";
     if (has_model && train->saver.keep != 0)
         (void)snprintf(model, sizeof model, ", and %s/checkpoint-%u loads as a model",
@@ -210,7 +211,8 @@ static enum gm_status steps_stop(struct gm_training *train, struct gm_error *err
 
 /* Handles a failure of GRPO's sampling or rewards. The state is still the one before the step, so
    it is saved for --resume. */
-static enum gm_status steps_fail(struct gm_training *train, bool evaluates, struct gm_error *err)
+static enum gm_status rollout_failure_handle(struct gm_training *train, bool evaluates,
+                                             struct gm_error *err)
 {
     const struct gm_error why = *err;
     const bool saved = train->local->step > 0 && checkpoint_save(train, NULL) == GM_OK;
@@ -232,13 +234,14 @@ static enum gm_status rewards_evaluate(struct gm_training *train, struct gm_erro
     for (uint32_t i = 1; i <= gm_composed_schedule(&train->composed).eval_batches; i++) {
         const enum gm_status status = batch_run(train, i, err);
         if (status != GM_OK)
-            return status == GM_CANCELLED && step > 0 ? steps_stop(train, err)
-                                                      : steps_fail(train, true, err);
+            return status == GM_CANCELLED && step > 0 ? early_stop_save(train, err)
+                                                      : rollout_failure_handle(train, true, err);
     }
     gm_loss_log_validation_reward(&train->log, step);
-    if (gm_best_add(&train->local->best, step, -gm_reward_history_mean_at(history, step, true)))
+    if (gm_best_update_if_lower(&train->local->best, step,
+                                -gm_reward_history_mean_at(history, step, true)))
         GM_TRY(gm_saver_best_write(&train->saver, err));
-    gm_reward_evaluation_tell(&train->rewards, step, train->local->best.step,
+    gm_reward_evaluation_emit(&train->rewards, step, train->local->best.step,
                               gm_training_is_done(train));
     return GM_OK;
 }
@@ -250,7 +253,7 @@ static enum gm_status step_conclude(struct gm_training *train, struct gm_error *
 {
     const enum gm_status status = evaluate(train, err);
     if (status != GM_OK)
-        return status == GM_CANCELLED ? steps_stop(train, err) : status;
+        return status == GM_CANCELLED ? early_stop_save(train, err) : status;
     return train->local->step > 0 && model_checkpoint_due(train) ? model_checkpoint_save(train, err)
                                                                  : GM_OK;
 }
@@ -269,14 +272,14 @@ static enum gm_status steps_run(struct gm_training *train, struct gm_error *err)
             status = step_run(train, err);
         const bool intact = local->step == before && local->state_held;
         if (status == GM_CANCELLED && intact && (before > 0 || !gm_training_has_rollouts(train)))
-            return steps_stop(train, err);
+            return early_stop_save(train, err);
         if (status != GM_OK && intact && gm_training_has_rollouts(train))
-            return steps_fail(train, false, err);
+            return rollout_failure_handle(train, false, err);
         GM_TRY(status);
         GM_TRY(step_conclude(train, err));
         GM_TRY(rewards_evaluate(train, err));
         if (atomic_load(train->call->cancelled))
-            return steps_stop(train, err);
+            return early_stop_save(train, err);
         if (checkpoint_due(train))
             GM_TRY(checkpoint_save(train, err));
     }
@@ -287,7 +290,7 @@ static enum gm_status steps_run(struct gm_training *train, struct gm_error *err)
        that is killed while it writes its result is recognized later. */
     if (gm_deadline_must_stop(train->deadline, train->deadline->state.save_ms +
                                                    (train->saver.merge ? train->prepare_ms : 0)))
-        return steps_stop(train, err);
+        return early_stop_save(train, err);
     return train->unsaved ? checkpoint_save(train, err) : GM_OK;
 }
 
@@ -306,7 +309,7 @@ static enum gm_status folder_open(struct gm_training *train, struct gm_error *er
     gm_blob_store_cancel_on(train->store, train->deadline->interrupted);
     const struct gm_job_source source =
         train->replay != NULL ? train->part.source
-                              : gm_resume_source(train->args, dir, train->part.source);
+                              : gm_resume_job_source_adjust(train->args, dir, train->part.source);
     return gm_compose_source(&source, GM_COMPOSE_OUTLINE, train->store, &train->composed, err);
 }
 
@@ -340,7 +343,7 @@ static enum gm_status train_prepare(struct gm_training *train, struct gm_error *
     gm_blob_store_cancel_on(train->store, NULL); /* A cancelled run must still be able to save. */
     GM_TRY(gm_local_new(&train->composed, first->device, &train->local, err));
     train->local->watch =
-        (struct gm_round_watch){train->deadline->interrupted, gm_training_inner_step_tell, train};
+        (struct gm_round_watch){train->deadline->interrupted, gm_training_inner_step_emit, train};
     train->saver = (struct gm_saver){.local = train->local,
                                      .out = train->dir.path,
                                      .scratch = train->dir.state,
@@ -368,7 +371,7 @@ static enum gm_status steps_run_profiled(struct gm_training *train, struct gm_er
     return status == GM_OK ? profiled : status;
 }
 
-static enum gm_status train_do(struct gm_training *train, struct gm_error *err)
+static enum gm_status train_prepare_and_run(struct gm_training *train, struct gm_error *err)
 {
     const uint64_t begin_ns = gm_clock_monotonic_ns();
     struct gm_hash params;
@@ -450,7 +453,7 @@ static enum gm_status training_session_run(struct gm_call *call, const struct gm
     train->deadline = part->deadline;
     train->continues = continues;
     train->replay = replay;
-    const enum gm_status status = train_do(train, err);
+    const enum gm_status status = train_prepare_and_run(train, err);
     if (replay != NULL && train->local != NULL)
         replay->step = train->local->step;
     train_fini(train, status == GM_OK);
@@ -480,8 +483,8 @@ enum gm_status gm_train_replay(struct gm_call *call, struct gm_replay *replay, s
     return train_with_own_deadline(call, replay->source, replay, err);
 }
 
-enum gm_status gm_train_here(struct gm_call *call, const struct gm_job_source *job,
-                             struct gm_error *err)
+enum gm_status gm_train_locally(struct gm_call *call, const struct gm_job_source *job,
+                                struct gm_error *err)
 {
     return train_with_own_deadline(call, *job, NULL, err);
 }

@@ -8,8 +8,8 @@
 #include "train/run/deadline.h"
 
 /* Trains the job in this process. The call has the options of gradmill_train. */
-enum gm_status gm_train_here(struct gm_call *call, const struct gm_job_source *job,
-                             struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_train_locally(struct gm_call *call, const struct gm_job_source *job,
+                                struct gm_error *err) GM_MUST_USE;
 
 /* One of several jobs that share a call's deadline. */
 struct gm_train_part {
@@ -23,8 +23,8 @@ struct gm_train_part {
     void *ctx;
 };
 
-/* Like gm_train_here, for one of several jobs. It resumes a stopped run, and succeeds at once on a
-   finished one. */
+/* Like gm_train_locally, for one of several jobs. It resumes a stopped run, and succeeds at once on
+   a finished one. */
 enum gm_status gm_train_part_run(struct gm_call *call, const struct gm_train_part *part,
                                  struct gm_error *err) GM_MUST_USE;
 

@@ -6,8 +6,8 @@
 #include "base/text.h"
 #include "device/gpu_choice.h"
 
-static void role_tell(struct gm_call *call, const struct gm_placed *placed,
-                      const struct gm_placement *placement, const struct gm_recipe *recipe)
+static void device_role_log(struct gm_call *call, const struct gm_placed *placed,
+                            const struct gm_placement *placement, const struct gm_recipe *recipe)
 {
     const uint32_t shard_count = recipe->shard_count;
     const bool rounds = recipe->diloco.replicas != 0;
@@ -75,8 +75,8 @@ static enum gm_status devices_place(const struct placing *placing, struct gm_dev
         uint32_t at = 0;
         while (opened->labels[at] != placement->devices[i].name)
             at++;
-        GM_TRY(gm_gpu_pinning_try(opened, at, placement->devices[i].memory.host_bytes,
-                                  placing->notes, &lowered, err));
+        GM_TRY(gm_gpu_pinned_memory_probe(opened, at, placement->devices[i].memory.host_bytes,
+                                          placing->notes, &lowered, err));
     }
     return lowered ? devices_place(placing, opened, err) : GM_OK;
 }
@@ -164,7 +164,7 @@ enum gm_status gm_train_devices_place(struct gm_train_devices *devices, struct g
         strcmp(gm_args_value(&call->args, "--memory"), "0") == 0)
         GM_TRY(cpu_memory_halve(&placing, opened, err));
     for (uint32_t i = 0; placement->count > 1 && i < placement->count; i++) {
-        role_tell(call, &placement->devices[i], placement, &composed->recipe);
+        device_role_log(call, &placement->devices[i], placement, &composed->recipe);
         if (i > 0 && i >= placement->used_count)
             device_close(opened, &placement->devices[i]);
     }

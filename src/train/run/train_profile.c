@@ -33,8 +33,8 @@ enum gm_status gm_train_profile_end(struct gm_call *call, const struct gm_placem
         }
         gm_profiler_print(&profilers[i], elapsed_ns, steps, &table);
     }
-    gm_call_event(call, json_pack("{s:s, s:o}", "event", "profile", "text",
-                                  gm_json_text((const char *)table.data, table.size_bytes)));
+    gm_call_event_emit(call, json_pack("{s:s, s:o}", "event", "profile", "text",
+                                       gm_json_text((const char *)table.data, table.size_bytes)));
     gm_buf_fini(&table);
     return gm_profiler_write(profilers, placement->used_count, err);
 }

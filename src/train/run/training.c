@@ -43,7 +43,7 @@ uint32_t gm_training_job_steps(const struct gm_training *train, uint32_t steps)
 
 /* ---- events and the result ---- */
 
-json_t *gm_training_rounds_add(const struct gm_training *train, json_t *object)
+json_t *gm_training_diloco_fields_add(const struct gm_training *train, json_t *object)
 {
     return gm_value_diloco_add(object, &train->composed.recipe.diloco);
 }
@@ -68,7 +68,7 @@ static json_t *rollout_metrics_add(const struct gm_training *train, json_t *obje
     if (!gm_training_has_rollouts(train) || train->local->step == train->start_step)
         return object;
     (void)json_object_set_new(object, "reward_std", gm_value_number(train->rollouts.reward_std));
-    return gm_reward_point_add(object, &train->rewards.history, train->local->step, false);
+    return gm_reward_step_metrics_add(object, &train->rewards.history, train->local->step, false);
 }
 
 json_t *gm_training_folder_json(const struct gm_training *train, const char *name)
@@ -121,7 +121,7 @@ static json_t *unpadded_rate_add(const struct gm_training *train, double mean, j
     return event;
 }
 
-void gm_training_inner_step_tell(void *ctx, uint32_t replica, uint32_t job_step, float loss)
+void gm_training_inner_step_emit(void *ctx, uint32_t replica, uint32_t job_step, float loss)
 {
     const struct gm_training *train = ctx;
     const uint32_t round = train->local->step;
@@ -131,11 +131,11 @@ void gm_training_inner_step_tell(void *ctx, uint32_t replica, uint32_t job_step,
                   (json_int_t)round, "steps", step_count(train), "replica", (json_int_t)replica + 1,
                   "inner_step", (json_int_t)job_step + 1 - gm_training_job_steps(train, round),
                   "loss", gm_value_number(loss), "mean_tokens_per_s", gm_value_number(mean));
-    gm_call_event(train->call,
-                  gm_training_rounds_add(train, unpadded_rate_add(train, mean, event)));
+    gm_call_event_emit(train->call,
+                       gm_training_diloco_fields_add(train, unpadded_rate_add(train, mean, event)));
 }
 
-void gm_training_step_tell(struct gm_training *train, const struct gm_step_metrics *figures)
+void gm_training_step_emit(struct gm_training *train, const struct gm_step_metrics *figures)
 {
     const uint32_t step = train->local->step;
     const double mean = gm_tokens_per_s(gm_training_tokens_taken(train), train->start_ns);
@@ -147,9 +147,9 @@ void gm_training_step_tell(struct gm_training *train, const struct gm_step_metri
         "mean_tokens_per_s", gm_value_number(mean), "loss_validation",
         gm_value_number(train->local->loss_validation), "evaluates",
         gm_graph_evaluates(&train->evaluations, step), "last", gm_training_is_done(train));
-    gm_call_event(train->call,
-                  rollout_metrics_add(
-                      train, gm_training_rounds_add(train, unpadded_rate_add(train, mean, event))));
+    gm_call_event_emit(
+        train->call, rollout_metrics_add(train, gm_training_diloco_fields_add(
+                                                    train, unpadded_rate_add(train, mean, event))));
 }
 
 static json_t *result_json(const struct gm_training *train, const struct gm_hash *params)
@@ -178,7 +178,7 @@ static json_t *result_json(const struct gm_training *train, const struct gm_hash
 
 json_t *gm_training_result_json(const struct gm_training *train, const struct gm_hash *params)
 {
-    json_t *result =
-        rollout_metrics_add(train, gm_training_rounds_add(train, result_json(train, params)));
-    return gm_reward_outcome_add(result, &train->rewards.history, train->local->step);
+    json_t *result = rollout_metrics_add(
+        train, gm_training_diloco_fields_add(train, result_json(train, params)));
+    return gm_reward_summary_add(result, &train->rewards.history, train->local->step);
 }

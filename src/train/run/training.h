@@ -54,12 +54,12 @@ json_t *gm_training_folder_json(const struct gm_training *train, const char *nam
 double gm_training_steps_taken(const struct gm_training *train);
 /* Returns how many tokens this run has trained on, or for GRPO, how many it has generated. */
 double gm_training_tokens_taken(const struct gm_training *train);
-void gm_training_inner_step_tell(void *ctx, uint32_t replica, uint32_t job_step, float loss);
-void gm_training_step_tell(struct gm_training *train, const struct gm_step_metrics *figures);
+void gm_training_inner_step_emit(void *ctx, uint32_t replica, uint32_t job_step, float loss);
+void gm_training_step_emit(struct gm_training *train, const struct gm_step_metrics *figures);
 double gm_tokens_per_s(double tokens, uint64_t since_ns);
 /* Returns DPO's rewards as JSON, or NULL if the job has none. */
 json_t *gm_preference_rewards_json(const struct gm_rewards *rewards);
-json_t *gm_training_rounds_add(const struct gm_training *train, json_t *object);
+json_t *gm_training_diloco_fields_add(const struct gm_training *train, json_t *object);
 json_t *gm_training_result_json(const struct gm_training *train, const struct gm_hash *params);
 
 #endif

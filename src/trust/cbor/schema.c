@@ -90,8 +90,9 @@ const struct gm_schema_type gm_schema_bool = {bool_put, bool_read};
 
 /* Checks that `found` items or bytes make a valid number of elements of `each`, and stores that
    number in the field's `count`. */
-static enum gm_status count_take(const struct gm_schema_field *field, void *record, uint64_t found,
-                                 uint64_t each, uint64_t max, struct gm_error *err)
+static enum gm_status element_count_store(const struct gm_schema_field *field, void *record,
+                                          uint64_t found, uint64_t each, uint64_t max,
+                                          struct gm_error *err)
 {
     const uint64_t min = field->count.size_bytes != 0 ? field->count_min : max;
     if (found % each != 0)
@@ -121,7 +122,8 @@ static enum gm_status bytes_read(const struct gm_schema_field *field, void *reco
 {
     struct gm_bytes bytes;
     GM_TRY(gm_cbor_read_bytes(reader, field->name, &bytes));
-    GM_TRY(count_take(field, record, bytes.size_bytes, 1, field->value.size_bytes, reader->err));
+    GM_TRY(element_count_store(field, record, bytes.size_bytes, 1, field->value.size_bytes,
+                               reader->err));
     if (bytes.size_bytes != 0)
         memcpy(gm_schema_target(field, record), bytes.data, bytes.size_bytes);
     return GM_OK;
@@ -191,8 +193,8 @@ static enum gm_status hashes_read(const struct gm_schema_field *field, void *rec
     struct gm_hash **hashes = gm_schema_target(field, record);
     struct gm_bytes bytes;
     GM_TRY(gm_cbor_read_bytes(reader, field->name, &bytes));
-    GM_TRY(count_take(field, record, bytes.size_bytes, GM_HASH_SIZE,
-                      field->max != 0 ? field->max : UINT32_MAX, reader->err));
+    GM_TRY(element_count_store(field, record, bytes.size_bytes, GM_HASH_SIZE,
+                               field->max != 0 ? field->max : UINT32_MAX, reader->err));
     gm_mem_free(*hashes);
     *hashes = gm_mem_new(bytes.size_bytes, 1);
     if (*hashes == NULL)
@@ -236,8 +238,8 @@ static enum gm_status list_read(const struct gm_schema_field *field, void *recor
     if (!field->spliced) {
         uint64_t found;
         GM_TRY(gm_cbor_array_begin(reader, field->name, &found));
-        GM_TRY(count_take(field, record, found, element_items(field),
-                          field->value.size_bytes / element_bytes(field), reader->err));
+        GM_TRY(element_count_store(field, record, found, element_items(field),
+                                   field->value.size_bytes / element_bytes(field), reader->err));
     }
     const size_t count = count_get(field, record, element_bytes(field));
     for (size_t i = 0; i < count; i++, element += element_bytes(field)) {
@@ -347,7 +349,7 @@ static bool is_stored(const struct gm_schema_field *field, const void *record)
            (field->kept != NULL ? field->kept(record) : !is_zero(field, record));
 }
 
-bool gm_schema_always(const void *record)
+bool gm_schema_is_always_stored(const void *record)
 {
     (void)record;
     return true;

@@ -105,7 +105,7 @@ extern const struct gm_schema_type
 
 /* A `kept` callback for an optional field that is always written, but that older releases left
    out. */
-bool gm_schema_always(const void *record);
+bool gm_schema_is_always_stored(const void *record);
 bool gm_schema_is_zero(const struct gm_schema_field *fields, const void *record);
 
 /* Encodes the record as a CBOR map. Errors are reported in the buffer's status. */

@@ -30,9 +30,9 @@ static struct gm_bytes first_item(const uint8_t *bytes, size_t size_bytes)
 
 /* Passes the complete tokens in the bytes to `take`, and sets *used to their total size. Unless
    `last` is set, it stops once the remaining bytes may be too few for a whole token. */
-static enum gm_status items_take(const char *path, const uint8_t *bytes, size_t size_bytes,
-                                 bool last, size_t *used, gm_token_take *take, void *ctx,
-                                 struct gm_error *err)
+static enum gm_status complete_tokens_visit(const char *path, const uint8_t *bytes,
+                                            size_t size_bytes, bool last, size_t *used,
+                                            gm_token_take *take, void *ctx, struct gm_error *err)
 {
     *used = 0;
     while (size_bytes - *used >= GM_TOKEN_BYTES_MAX || (last && *used < size_bytes)) {
@@ -60,7 +60,7 @@ static enum gm_status sequence_read(const char *path, uint8_t *bytes, gm_token_t
         last = held < READ_BYTES;
         status = ferror(gm_file_stdio(file)) != 0
                      ? gm_error_stdio(err, path, "cannot read")
-                     : items_take(path, bytes, held, last, &used, take, ctx, err);
+                     : complete_tokens_visit(path, bytes, held, last, &used, take, ctx, err);
         memmove(bytes, bytes + used, held - used);
     }
     gm_file_close(&file);
@@ -71,14 +71,15 @@ enum gm_status gm_token_sequence_read(const char *file, struct gm_bytes tokens, 
                                       void *ctx, struct gm_error *err)
 {
     size_t used;
-    GM_TRY(items_take(file, tokens.data, tokens.size_bytes, true, &used, take, ctx, err));
+    GM_TRY(
+        complete_tokens_visit(file, tokens.data, tokens.size_bytes, true, &used, take, ctx, err));
     return used == tokens.size_bytes
                ? GM_OK
                : gm_error_set(err, GM_INVALID, "%s: a token is truncated", file);
 }
 
-static enum gm_status single_read(const char *path, gm_token_take *take, void *ctx,
-                                  struct gm_error *err)
+static enum gm_status single_token_file_read(const char *path, gm_token_take *take, void *ctx,
+                                             struct gm_error *err)
 {
     struct gm_buf token;
     gm_buf_init(&token, GM_TOKEN_BYTES_MAX);
@@ -108,7 +109,7 @@ enum gm_status gm_token_folder_read(const char *folder, gm_token_take *take, voi
             continue;
         char *path = gm_path_join(folder, names.names[i]);
         if (path != NULL)
-            status = ends_with(path, ".cose") ? single_read(path, take, ctx, err)
+            status = ends_with(path, ".cose") ? single_token_file_read(path, take, ctx, err)
                                               : sequence_read(path, bytes, take, ctx, err);
         else
             status = gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder);

@@ -54,8 +54,8 @@ static void dataset_download_add(struct need *need, const struct gm_slice *slice
     need->fetch_bytes += gm_tensor_size_bytes(&slice->desc);
 }
 
-static enum gm_status discard(void *ctx, uint64_t offset_bytes, const void *data,
-                              uint64_t size_bytes, struct gm_error *err)
+static enum gm_status bytes_discard(void *ctx, uint64_t offset_bytes, const void *data,
+                                    uint64_t size_bytes, struct gm_error *err)
 {
     (void)ctx, (void)offset_bytes, (void)data, (void)size_bytes, (void)err;
     return GM_OK;
@@ -66,7 +66,7 @@ static enum gm_status discard(void *ctx, uint64_t offset_bytes, const void *data
 static uint64_t base_missing_bytes(const struct need *need)
 {
     const struct gm_source_models *models = &need->slot->source.models;
-    const struct gm_tensor_sink nowhere = {.write = discard};
+    const struct gm_tensor_sink nowhere = {.write = bytes_discard};
     const bool local = need->weight != NULL && models->read != NULL &&
                        models->read(models->ctx, need->weight, need->weight_root, &nowhere);
     return local ? 0 : need->model_bytes;
@@ -101,8 +101,8 @@ static uint64_t lease_overhead_bytes(const struct gm_runner *runner)
 
 /* Reserves the lease's traffic, or returns GM_REFUSED if it would exceed the cap. *spare_bytes
    receives what remains under the cap. */
-static enum gm_status cap_check(const struct need *need, uint64_t fetch_bytes,
-                                uint64_t *spare_bytes, struct gm_error *err)
+static enum gm_status traffic_reserve(const struct need *need, uint64_t fetch_bytes,
+                                      uint64_t *spare_bytes, struct gm_error *err)
 {
     struct gm_hand *hand = need->slot->hand;
     struct gm_runner *runner = need->slot->runner;
@@ -143,7 +143,7 @@ static enum gm_status lease_admit(const struct need *need, struct gm_error *err)
     const uint64_t missing_bytes = lacking_bytes - gm_u64_min(begun_bytes, lacking_bytes);
     uint64_t spare_bytes = UINT64_MAX - missing_bytes;
     if (need->slot->runner->config.traffic_left != NULL)
-        GM_TRY(cap_check(need, need->fetch_bytes + missing_bytes, &spare_bytes, err));
+        GM_TRY(traffic_reserve(need, need->fetch_bytes + missing_bytes, &spare_bytes, err));
     if (lacking_bytes == 0 || !gm_slot_has_hub(need->slot))
         return GM_OK;
     return gm_slot_base_fetch(need->slot, lacking_bytes, missing_bytes + spare_bytes, err);

@@ -59,7 +59,7 @@ static void download_received(void *ctx, uint64_t size_bytes)
     atomic_fetch_add(&slot->runner->bases.received_bytes, size_bytes);
     gm_client_traffic_add(transfer->client, (struct gm_traffic){.received_bytes = size_bytes});
     gm_client_download_await(transfer->client, size_bytes, transfer->stop);
-    while (gm_guest_is_held(slot->guest) && !atomic_load(transfer->stop))
+    while (gm_guest_is_paused(slot->guest) && !atomic_load(transfer->stop))
         gm_clock_wait_ms(NAP_MS);
 }
 
@@ -73,7 +73,8 @@ static bool blob_is_missing(void *ctx, const struct gm_hash *root)
     return !gm_data_sets_have(&((struct fetch *)ctx)->slot->runner->data, root);
 }
 
-static enum gm_status blob_keep(void *ctx, const struct gm_hash *root, struct gm_error *err)
+static enum gm_status dataset_blob_register(void *ctx, const struct gm_hash *root,
+                                            struct gm_error *err)
 {
     return gm_data_sets_add(&((struct fetch *)ctx)->slot->runner->data, root, err);
 }
@@ -91,7 +92,7 @@ static enum gm_status base_derive(struct fetch *fetch, const struct gm_hash *roo
                                           .waits = download_wait_report,
                                           .stopped = is_stopped,
                                           .wanted = blob_is_missing,
-                                          .keep = blob_keep};
+                                          .keep = dataset_blob_register};
     struct gm_base_manifest manifest = {.count = 0};
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_BASE_MANIFEST_BYTES_MAX);

@@ -26,7 +26,7 @@ static struct gm_earnings_lease *lease_get(struct gm_earnings *earnings, const u
     return open;
 }
 
-static void result_note(struct gm_earnings *earnings, struct gm_bytes token)
+static void attestation_record(struct gm_earnings *earnings, struct gm_bytes token)
 {
     struct gm_attestation attestation;
     if (gm_attestation_open(&attestation, token, NULL) != GM_OK)
@@ -36,7 +36,7 @@ static void result_note(struct gm_earnings *earnings, struct gm_bytes token)
     open->busy_ns = attestation.time.device_busy_ns;
 }
 
-static void verdict_note(struct gm_earnings *earnings, struct gm_bytes token)
+static void verdict_record(struct gm_earnings *earnings, struct gm_bytes token)
 {
     struct gm_verdict_token verdict;
     if (gm_verdict_token_open(&verdict, token, NULL) != GM_OK ||
@@ -64,10 +64,10 @@ void gm_earnings_add(struct gm_earnings *earnings, struct gm_bytes token)
     (void)pthread_mutex_lock(&earnings->lock);
     switch (gm_token_kind_of(token)) {
     case GM_TOKEN_ATTESTATION:
-        result_note(earnings, token);
+        attestation_record(earnings, token);
         break;
     case GM_TOKEN_VERDICT:
-        verdict_note(earnings, token);
+        verdict_record(earnings, token);
         break;
     default:
         break;

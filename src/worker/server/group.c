@@ -55,19 +55,19 @@ void gm_runner_groups_init(struct gm_runner *runner)
 
 static bool is_paused(const struct gm_slot *slot)
 {
-    return slot->told != GM_WORKER_RESUME && gm_guest_is_held(slot->guest);
+    return slot->told != GM_WORKER_RESUME && gm_guest_is_paused(slot->guest);
 }
 
 bool gm_slot_is_stranded(const struct gm_slot *slot)
 {
     const uint32_t user = gm_slot_device_user(slot);
-    return user != slot->number && !gm_guest_is_held(slot->guest) &&
+    return user != slot->number && !gm_guest_is_paused(slot->guest) &&
            is_paused(&slot->runner->slots[user]);
 }
 
 bool gm_slot_delays_yield(const struct gm_slot *lead)
 {
-    for (uint32_t i = 0; gm_guest_is_held(lead->guest) && i < lead->runner->config.slot_count;
+    for (uint32_t i = 0; gm_guest_is_paused(lead->guest) && i < lead->runner->config.slot_count;
          i++) {
         const struct gm_slot *slot = &lead->runner->slots[i];
         if (slot->told == GM_WORKER_YIELD && atomic_load(&slot->group.borrower) == lead->number)
@@ -83,10 +83,10 @@ void gm_runner_groups_update(struct gm_runner *runner)
     struct gm_group_slot slots[GM_SLOTS_MAX];
     for (uint32_t i = 0; i < count; i++) {
         struct gm_slot *slot = &runner->slots[i];
-        const bool delays = gm_guest_is_held(slot->guest) &&
-                            !gm_guest_is_held(runner->slots[gm_slot_device_user(slot)].guest);
+        const bool delays = gm_guest_is_paused(slot->guest) &&
+                            !gm_guest_is_paused(runner->slots[gm_slot_device_user(slot)].guest);
         const bool benched =
-            gm_group_breaks_note(&slot->group.breaks, delays && !is_paused(slot), now_ms);
+            gm_group_exclusion_update(&slot->group.breaks, delays && !is_paused(slot), now_ms);
         if (is_paused(slot) || benched)
             /* Take the device back, or its paused shard would stall the other devices. */
             gm_slot_recall(slot);
@@ -162,8 +162,8 @@ void gm_slot_group_drop(struct gm_slot *slot)
 
 /* Plans a borrowed device's memory. It reuses the lead's plan unless it has less free memory, as
    when it drives a display. */
-static enum gm_status member_plan(const struct gm_slot *lead, struct gm_slot *slot,
-                                  struct gm_error *err)
+static enum gm_status member_memory_plan(const struct gm_slot *lead, struct gm_slot *slot,
+                                         struct gm_error *err)
 {
     const struct gm_device_info first = info_of(lead->device.device);
     const struct gm_device_info own = info_of(slot->device.device);
@@ -193,7 +193,7 @@ static enum gm_status member_join(const struct gm_slot *lead, struct gm_slot *sl
         GM_TRY(gm_slot_executor_make(slot, err));
     gm_task_result_drop(slot->executor, &slot->result);
     gm_task_result_drop(slot->executor, &slot->segment.outer);
-    GM_TRY(member_plan(lead, slot, err));
+    GM_TRY(member_memory_plan(lead, slot, err));
     group->job = lead->segment.name;
     group->member = (struct gm_parallel_member){
         .executor = slot->executor, .memory = &group->memory, .guest = slot->guest};
@@ -244,7 +244,7 @@ static bool member_prepare(struct gm_slot *lead, struct gm_slot *slot)
     return true;
 }
 
-void gm_slot_group_borrow(struct gm_slot *lead)
+void gm_slot_group_devices_borrow(struct gm_slot *lead)
 {
     const struct gm_runner_config *config = &lead->runner->config;
     struct gm_slot *slots = lead->runner->slots;
@@ -275,7 +275,7 @@ void gm_slot_group_borrow(struct gm_slot *lead)
     group->count_max = (uint32_t)gm_u64_max(group->count_max, count);
 }
 
-bool gm_slot_group_return(struct gm_slot *lead, enum gm_status status)
+bool gm_slot_group_devices_release(struct gm_slot *lead, enum gm_status status)
 {
     bool lost = false;
     for (uint32_t i = 0; i < lead->runner->config.slot_count; i++) {
@@ -295,7 +295,7 @@ bool gm_slot_group_return(struct gm_slot *lead, enum gm_status status)
 }
 
 /* After a wrong result every device works alone, so that the faulty one can be identified. */
-void gm_slot_group_fault(struct gm_slot *lead)
+void gm_slot_groups_disable(struct gm_slot *lead)
 {
     if (lead->group.count_max > 1 && !atomic_exchange(&lead->runner->groups_failed, true))
         gm_log(lead->runner->config.log, GM_LOG_WARN,

@@ -73,12 +73,12 @@ enum gm_status gm_slot_group_open(struct gm_slot *lead, struct gm_error *err) GM
 /* Frees what the slot holds for sharing segments, whether as the borrower or as a lender. */
 void gm_slot_group_drop(struct gm_slot *slot);
 
-void gm_slot_group_borrow(struct gm_slot *lead);
+void gm_slot_group_devices_borrow(struct gm_slot *lead);
 /* Gives the borrowed devices back after work that ended with `status`. Returns whether that work
    must be repeated because it lost one of them. */
-bool gm_slot_group_return(struct gm_slot *lead, enum gm_status status);
+bool gm_slot_group_devices_release(struct gm_slot *lead, enum gm_status status);
 /* Reports a wrong result in the segment. If several devices shared it, any may be at fault, so no
    more groups are formed until the worker restarts. */
-void gm_slot_group_fault(struct gm_slot *lead);
+void gm_slot_groups_disable(struct gm_slot *lead);
 
 #endif

@@ -28,7 +28,7 @@ static bool slot_hangs(struct gm_slot *slot, uint64_t now_ms)
     const bool lent = gm_slot_device_user(slot) != slot->number;
     const struct gm_watchdog_sight sight = {
         .now_ms = now_ms,
-        .held = gm_guest_is_held(slot->guest),
+        .held = gm_guest_is_paused(slot->guest),
         .job = lent ? UINT64_MAX : job,
         .stopped = !lent && atomic_load(&slot->hands[job % GM_HANDS].stop),
         .run = atomic_load(&slot->pulse.run),
@@ -96,7 +96,7 @@ void gm_runner_health_note(struct gm_runner *runner)
     problem_text_append(look->failure, "",
                         runner->full ? "the disk has no room for receipts (--disk)" : "");
     problem_text_append(look->warning, "", runner->health.clock);
-    if (gm_traffic_has_declined(&look->demand))
+    if (gm_traffic_has_recent_decline(&look->demand))
         problem_text_append(look->warning, "",
                             "the monthly traffic cap does not leave what a task needs");
 }

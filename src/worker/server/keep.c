@@ -12,14 +12,14 @@ enum {
     LOOK_S = 10,           /* how often a full disk is checked for free space */
 };
 
-static uint64_t reserve_bytes(const struct gm_runner *runner)
+static uint64_t task_reserve_bytes(const struct gm_runner *runner)
 {
     return (uint64_t)runner->config.slot_count * TASKS_BYTES;
 }
 
 static enum gm_status disk_space_reserve(struct gm_runner *runner, struct gm_error *err)
 {
-    const uint64_t needed_bytes = reserve_bytes(runner);
+    const uint64_t needed_bytes = task_reserve_bytes(runner);
     struct gm_blob_store *store = runner->config.store;
     while (!gm_blob_store_count_beside(store, runner->kept_bytes + needed_bytes)) {
         if (!gm_data_sets_drop_oldest(&runner->data))
@@ -55,7 +55,7 @@ void gm_keep_begin(struct gm_runner *runner)
         return;
     runner->kept_bytes = gm_tree_bytes(folder);
     (void)gm_blob_store_count_beside(runner->config.store,
-                                     runner->kept_bytes + reserve_bytes(runner));
+                                     runner->kept_bytes + task_reserve_bytes(runner));
 }
 
 void gm_keep_end(struct gm_runner *runner)

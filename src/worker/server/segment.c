@@ -37,7 +37,8 @@ struct gm_memory_request gm_slot_memory_request(const struct gm_slot *slot,
     device->ops->info(device, &info);
     uint64_t *shared_bytes = info.discrete ? &request.host_bytes : &request.limit_bytes;
     *shared_bytes -= gm_u64_min(held_bytes, *shared_bytes);
-    if (segment->model != NULL && gm_feed_cost(request.recipe, request.programs).decode_flops != 0)
+    if (segment->model != NULL &&
+        gm_feed_cost_compute(request.recipe, request.programs).decode_flops != 0)
         request.sampled = segment->model;
     request.device_count = gm_slot_group_size(slot);
     return request;
@@ -315,7 +316,7 @@ static void results_encode(const struct gm_recipe *recipe, const struct gm_held_
     const uint32_t number = gm_held_step_number(step);
     uint32_t count = 0;
     gm_buf_init(out, GM_WIRE_BYTES_MAX);
-    for (uint32_t i = 0; i < gm_held_step_commit(step)->task_count; i++) {
+    for (uint32_t i = 0; i < gm_held_step_commitment(step)->task_count; i++) {
         const struct gm_bytes token = gm_held_step_attestation(step, i);
         if (gm_segment_task(recipe, number, i).kind == GM_TASK_GRADIENT &&
             count++ < GM_COMMIT_RESULTS_MAX)
@@ -327,18 +328,18 @@ enum gm_status gm_slot_segment_step(struct gm_slot *slot, const struct gm_lane_j
                                     struct gm_notice *notice, struct gm_error *err)
 {
     struct gm_slot_segment *segment = &slot->segment;
-    const uint32_t index = gm_engine_head(segment->engine)->count;
+    const uint32_t index = gm_engine_segment_head(segment->engine)->count;
     const uint64_t start_ns = gm_clock_monotonic_ns();
     struct gm_held_step *step;
     assert(index < segment->terms.count);
     steps_free(segment, job->segment.keep_step);
     if (segment->recipe.fed)
-        GM_TRY(gm_engine_feed(segment->engine, &job->segment.input, err));
+        GM_TRY(gm_engine_step_input_set(segment->engine, &job->segment.input, err));
     enum gm_status status;
     do {
-        gm_slot_group_borrow(slot);
+        gm_slot_group_devices_borrow(slot);
         status = gm_engine_step(segment->engine, &step, err);
-    } while (gm_slot_group_return(slot, status));
+    } while (gm_slot_group_devices_release(slot, status));
     gm_kept_weights_touch(&segment->weights, &segment->name, gm_clock_monotonic_ns());
     if (status != GM_OK && status != GM_DIVERGED)
         return status;
@@ -350,8 +351,8 @@ enum gm_status gm_slot_segment_step(struct gm_slot *slot, const struct gm_lane_j
     if (index == 0 && !segment->recipe.fed)
         results_encode(&segment->recipe, step, &segment->results);
     notice->stepped = (struct gm_worker_stepped){
-        .commit = *gm_held_step_commit(step),
-        .roots = {(const uint8_t *)gm_engine_state(segment->engine),
+        .commit = *gm_held_step_commitment(step),
+        .roots = {(const uint8_t *)gm_engine_state_roots(segment->engine),
                   gm_engine_root_count(segment->engine) * sizeof(struct gm_hash)},
         .results = gm_buf_view(&segment->results),
         .held_bytes = gm_held_step_size_bytes(step),
@@ -377,14 +378,14 @@ enum gm_status gm_slot_segment_evidence(struct gm_slot *slot, const struct gm_la
     gm_buf_init(&bytes, GM_SEGMENT_EVIDENCE_MAX);
     enum gm_status status;
     do {
-        gm_slot_group_borrow(slot);
+        gm_slot_group_devices_borrow(slot);
         status = gm_engine_evidence(segment->engine, step, &query, &bytes, &faulty, err);
-    } while (gm_slot_group_return(slot, status) && !faulty);
+    } while (gm_slot_group_devices_release(slot, status) && !faulty);
     if (status != GM_OK) {
         gm_buf_fini(&bytes);
         if (faulty) {
             notice->event.kind = GM_WORKER_ANSWER_SICK;
-            gm_slot_group_fault(slot);
+            gm_slot_groups_disable(slot);
         }
         const bool leaves = slot->lie == GM_LIE_LEAVE || slot->lie == GM_LIE_SELECTIVE;
         return leaves ? gm_error_set(err, GM_CANCELLED, "left") : status;

@@ -134,22 +134,22 @@ static double now_s(void)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
-static void work_add(double *stream, double seconds)
+static void stream_busy_time_add(double *stream, double seconds)
 {
     const double begin_s = seconds > 0 ? now_s() : 0;
     *stream = (*stream > begin_s ? *stream : begin_s) + seconds;
 }
 
-static void copy_add(double *stream, size_t size_bytes)
+static void stream_copy_time_add(double *stream, size_t size_bytes)
 {
     context->card.calls.copied_bytes += size_bytes;
     if (context->card.bus_bytes_per_s > 0)
-        work_add(stream, COPY_S + (double)size_bytes / context->card.bus_bytes_per_s);
+        stream_busy_time_add(stream, COPY_S + (double)size_bytes / context->card.bus_bytes_per_s);
 }
 
-static void launch_add(double *stream)
+static void stream_launch_time_add(double *stream)
 {
-    work_add(stream, context->card.launch_s);
+    stream_busy_time_add(stream, context->card.launch_s);
     context->card.launch_s = 0;
 }
 
@@ -210,7 +210,7 @@ static uint64_t page_rounded_bytes(uint64_t size_bytes)
                                         : (size_bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
 }
 
-static bool memory_take(uint64_t size_bytes)
+static bool gpu_memory_reserve(uint64_t size_bytes)
 {
     if (context->card.used_bytes + page_rounded_bytes(size_bytes) > context->card.memory_bytes)
         return false;
@@ -219,7 +219,7 @@ static bool memory_take(uint64_t size_bytes)
     return true;
 }
 
-static void memory_return(uint64_t size_bytes)
+static void gpu_memory_release(uint64_t size_bytes)
 {
     context->card.used_bytes -= page_rounded_bytes(size_bytes);
     context->card.asked_bytes -= size_bytes;
@@ -238,7 +238,7 @@ unsigned cuMemAlloc_v2(uint64_t *address, size_t size_bytes)
 {
     context->card.calls.allocations++;
     const uint64_t number = allocation_count++;
-    if (number >= ALLOCATIONS_MAX || !memory_take(size_bytes))
+    if (number >= ALLOCATIONS_MAX || !gpu_memory_reserve(size_bytes))
         return GM_CUDA_ERROR_OUT_OF_MEMORY;
     sizes[number] = size_bytes;
     *address = number << ADDRESS_BITS;
@@ -247,7 +247,7 @@ unsigned cuMemAlloc_v2(uint64_t *address, size_t size_bytes)
 
 unsigned cuMemFree_v2(uint64_t address)
 {
-    memory_return(sizes[address >> ADDRESS_BITS]);
+    gpu_memory_release(sizes[address >> ADDRESS_BITS]);
     return GM_CUDA_SUCCESS;
 }
 
@@ -274,7 +274,7 @@ unsigned cuMemcpyHtoDAsync_v2(uint64_t target, const void *source, size_t size_b
                               double *stream)
 {
     (void)target, (void)source;
-    copy_add(stream, size_bytes);
+    stream_copy_time_add(stream, size_bytes);
     return GM_CUDA_SUCCESS;
 }
 
@@ -282,7 +282,7 @@ unsigned cuMemcpyHtoDAsync_v2(uint64_t target, const void *source, size_t size_b
    means that there was no fault. */
 unsigned cuMemcpyDtoHAsync_v2(void *target, uint64_t source, size_t size_bytes, double *stream)
 {
-    copy_add(stream, size_bytes);
+    stream_copy_time_add(stream, size_bytes);
     if (size_bytes <= SMALL_BYTES)
         memset(target, source == context->fault_words ? 0xff : 0, size_bytes);
     return GM_CUDA_SUCCESS;
@@ -295,7 +295,7 @@ unsigned cuLaunchKernel(void *function, unsigned gx, unsigned gy, unsigned gz, u
 {
     (void)function, (void)gx, (void)gy, (void)gz, (void)bx, (void)by, (void)bz, (void)shared_bytes;
     if (capture == NULL)
-        launch_add(stream);
+        stream_launch_time_add(stream);
     *(capture != NULL ? capture : &context->card.calls.launched) += 1;
     return GM_CUDA_SUCCESS;
 }
@@ -323,7 +323,7 @@ unsigned cuGraphDestroy(uint64_t *graph)
 
 unsigned cuGraphInstantiateWithFlags(uint64_t *executable, const uint64_t *graph)
 {
-    if (!memory_take(*graph * context->card.node_bytes))
+    if (!gpu_memory_reserve(*graph * context->card.node_bytes))
         return GM_CUDA_ERROR_OUT_OF_MEMORY;
     context->card.graph_bytes += *graph * context->card.node_bytes;
     *executable = *graph;
@@ -332,14 +332,14 @@ unsigned cuGraphInstantiateWithFlags(uint64_t *executable, const uint64_t *graph
 
 unsigned cuGraphExecDestroy(uint64_t executable)
 {
-    memory_return(executable * context->card.node_bytes);
+    gpu_memory_release(executable * context->card.node_bytes);
     context->card.graph_bytes -= executable * context->card.node_bytes;
     return GM_CUDA_SUCCESS;
 }
 
 unsigned cuGraphLaunch(uint64_t executable, double *stream)
 {
-    launch_add(stream);
+    stream_launch_time_add(stream);
     context->card.calls.replayed += executable;
     return GM_CUDA_SUCCESS;
 }

@@ -55,7 +55,7 @@ static struct event {
 
 /* Returns and resets the call counts of all GPUs since the last event. `least` gets the kernel
    count of the least busy GPU. */
-static struct counting_calls calls_take(uint64_t *least)
+static struct counting_calls call_counts_read_and_reset(uint64_t *least)
 {
     struct counting_calls sum = {0};
     *least = UINT64_MAX;
@@ -79,7 +79,7 @@ static void event_print(char letter)
 {
     const struct counting_card *card = counting_card(0);
     uint64_t least;
-    const struct counting_calls calls = calls_take(&least);
+    const struct counting_calls calls = call_counts_read_and_reset(&least);
     printf("{\"event\": \"%c\", \"ms\": %.1f, \"copy_ms\": %.1f, \"plans\": %" PRIu64
            ", \"loaded_bytes\": %" PRIu64 ", \"allocations\": %" PRIu64 ", \"launched\": %" PRIu64
            ", \"captured\": %" PRIu64 ", \"replayed\": %" PRIu64 ", \"bytes\": %" PRIu64
@@ -150,8 +150,8 @@ WRAP(gm_exec_run)
 
 /* Makes up Merkle roots from the task's hash. They all differ, and a task that runs again gets the
    same ones. */
-static enum gm_status roots_invent(struct gm_prepared *prepared, struct gm_hash *out,
-                                   struct gm_error *error)
+static enum gm_status fake_merkle_roots_make(struct gm_prepared *prepared, struct gm_hash *out,
+                                             struct gm_error *error)
 {
     (void)prepared, (void)error;
     for (uint64_t i = 0; i < root_count; i++) {
@@ -246,16 +246,17 @@ static bool broker_fits(const struct gm_memory_request *request)
     struct gm_job_sizes sizes;
     must(gm_job_sizes_make(request->recipe, request->programs, &sizes, &err));
     must(gm_job_sizes_lower(request->recipe, request->programs, &sizes, &err));
-    return gm_fit_segment(&sizes, &(struct gm_fit_offer){.memory_bytes = request->limit_bytes,
-                                                         .room = {true, request->host_bytes},
-                                                         .segment_bytes = request->host_bytes});
+    return gm_fit_offer_can_run_segment(
+        &sizes, &(struct gm_fit_offer){.memory_bytes = request->limit_bytes,
+                                       .room = {true, request->host_bytes},
+                                       .segment_bytes = request->host_bytes});
 }
 
 /* Imitates an audit, since a real one would find the made-up results wrong. This query gives the
    device the same work: it runs the step again from a copy of an earlier state, and one gradient
    once more to read a value. */
-static void audit(struct gm_engine *engine, const struct gm_held_step *step,
-                  const struct gm_program *gradient)
+static void audit_imitate(struct gm_engine *engine, const struct gm_held_step *step,
+                          const struct gm_program *gradient)
 {
     struct gm_query query = {.step = gm_held_step_number(step), .kind = GM_QUERY_CHUNKS};
     struct gm_buf evidence;
@@ -271,7 +272,7 @@ static struct gm_parallel_member members[COUNTING_CARDS_MAX];
 
 static void group_open(const struct gm_composed *job, struct gm_engine_config *config)
 {
-    const struct gm_task_source source = gm_local_source(job);
+    const struct gm_task_source source = gm_local_task_source(job);
     struct gm_parallel_member *list[COUNTING_CARDS_MAX];
     for (uint32_t i = 0; i < cards.count; i++) {
         list[i] = &members[i];
@@ -324,7 +325,7 @@ static void segment_run(const struct gm_composed *job, struct gm_device *device,
     must(gm_engine_new(&config, NULL, &engine, &err));
     for (; *events != '\0'; event_print(*events++)) {
         if (*events == 'a') {
-            audit(engine, last, job->programs.gradient);
+            audit_imitate(engine, last, job->programs.gradient);
             continue;
         }
         gm_held_step_free(last);
@@ -353,7 +354,7 @@ static void cards_open(char **argv)
         must(cuda->open(&list.devices[i], &options, device, &err));
         counting_card(i)->memory_bytes = strtoull(argv[6], NULL, 10) << 20;
         ops = *(*device)->ops;
-        ops.roots = roots_invent;
+        ops.roots = fake_merkle_roots_make;
         (*device)->ops = &ops;
     }
 }

@@ -15,7 +15,7 @@ static struct piece {
 static uint32_t used[SLOTS / 2], used_count;
 static bool counting;
 
-static struct piece *piece_of(uintptr_t number)
+static struct piece *piece_find_or_add(uintptr_t number)
 {
     uint32_t slot = (uint32_t)(number * UINT64_C(0x9e3779b97f4a7c15) >> (64 - SLOT_BITS));
     while (slots[slot].number != number && slots[slot].number != 0)
@@ -29,12 +29,13 @@ static struct piece *piece_of(uintptr_t number)
     return &slots[slot];
 }
 
-static void touch(const void *at, size_t size_bytes, bool written)
+static void memory_access_record(const void *at, size_t size_bytes, bool written)
 {
     for (uintptr_t first = (uintptr_t)at, end = first + size_bytes; counting && first < end;) {
         const uintptr_t skip = first % PIECE_BYTES;
         const uintptr_t count = end - first < PIECE_BYTES - skip ? end - first : PIECE_BYTES - skip;
-        piece_of(first / PIECE_BYTES)->bytes[written] |= (uint16_t)(((1U << count) - 1) << skip);
+        piece_find_or_add(first / PIECE_BYTES)->bytes[written] |=
+            (uint16_t)(((1U << count) - 1) << skip);
         first += count;
     }
 }
@@ -55,7 +56,7 @@ void fake_order_launch(bool running)
 #define HOOK(name, size_bytes, written)                                                            \
     void __tsan_##name(const void *at)                                                             \
     {                                                                                              \
-        touch(at, size_bytes, written);                                                            \
+        memory_access_record(at, size_bytes, written);                                             \
     }
 #define HOOKS(n)                                                                                   \
     HOOK(read##n, n, false)                                                                        \
@@ -80,20 +81,20 @@ void __tsan_init(void)
 
 void __tsan_read_range(const void *at, size_t size_bytes)
 {
-    touch(at, size_bytes, false);
+    memory_access_record(at, size_bytes, false);
 }
 
 void __tsan_write_range(const void *at, size_t size_bytes)
 {
-    touch(at, size_bytes, true);
+    memory_access_record(at, size_bytes, true);
 }
 
 void *__real_memcpy(void *target, const void *source, size_t size_bytes);
 
 void *__wrap_memcpy(void *target, const void *source, size_t size_bytes)
 {
-    touch(source, size_bytes, false);
-    touch(target, size_bytes, true);
+    memory_access_record(source, size_bytes, false);
+    memory_access_record(target, size_bytes, true);
     return __real_memcpy(target, source, size_bytes);
 }
 
@@ -105,14 +106,14 @@ void *__tsan_memcpy(void *target, const void *source, size_t size_bytes)
 
 void *__tsan_memmove(void *target, const void *source, size_t size_bytes)
 {
-    touch(source, size_bytes, false);
-    touch(target, size_bytes, true);
+    memory_access_record(source, size_bytes, false);
+    memory_access_record(target, size_bytes, true);
     return memmove(target, source, size_bytes);
 }
 
 void *__tsan_memset(void *target, int byte, size_t size_bytes)
 {
-    touch(target, size_bytes, true);
+    memory_access_record(target, size_bytes, true);
     return memset(target, byte, size_bytes);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */

@@ -37,7 +37,7 @@ static float bf16_of(unsigned word, int term)
 }
 
 /* Returns the tensor core model of the fake GPU. A faulty one keeps `bits_off` bits too few. */
-static struct fake_tensor_core core_of(unsigned bits_off)
+static struct fake_tensor_core gpu_tensor_core_model(unsigned bits_off)
 {
     struct fake_tensor_core core = fake_tensor_core_of((int)fake.capability);
     core.fraction_bits -= (int)bits_off;
@@ -47,7 +47,7 @@ static struct fake_tensor_core core_of(unsigned bits_off)
 void fake_mma(void *lanes)
 {
     struct fake_fragments *all = lanes;
-    const struct fake_tensor_core core = core_of(fake.tensor_bits_off);
+    const struct fake_tensor_core core = gpu_tensor_core_model(fake.tensor_bits_off);
     struct fake_columns b;
     for (int k = 0; k < FAKE_TERMS; k++) {
         for (int j = 0; j < FAKE_COLUMNS; j++)
@@ -91,7 +91,8 @@ void fake_mma_int8(void *lanes)
 
 void fake_wgmma(const struct fake_operands *x, float c[24][4])
 {
-    const struct fake_tensor_core core = core_of(fake.tensor_bits_off + fake.wgmma_bits_off);
+    const struct fake_tensor_core core =
+        gpu_tensor_core_model(fake.tensor_bits_off + fake.wgmma_bits_off);
     for (int first = 0; first < 48; first += FAKE_COLUMNS) {
         struct fake_columns b;
         for (int k = 0; k < FAKE_TERMS; k++) {

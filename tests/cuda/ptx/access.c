@@ -206,14 +206,14 @@ static void copies_wait(struct ptx_warp *warp, struct ptx_instruction *in, uint3
 
 /* ---- decoding ---- */
 
-static enum ptx_space space_take(const char **text)
+static enum ptx_space state_space_parse(const char **text)
 {
     static const char *const names[PTX_GENERIC] = {[PTX_GLOBAL] = ".global",
                                                    [PTX_SHARED] = ".shared",
                                                    [PTX_LOCAL] = ".local",
                                                    [PTX_CONST] = ".const"};
     enum ptx_space space = PTX_GLOBAL;
-    while (space < PTX_GENERIC && !ptx_prefix_take(text, names[space]))
+    while (space < PTX_GENERIC && !ptx_prefix_skip(text, names[space]))
         space++;
     return space;
 }
@@ -221,14 +221,14 @@ static enum ptx_space space_take(const char **text)
 /* Decodes the qualifiers of ld and st, such as ".global.v4.f32". */
 static bool qualifiers_decode(struct ptx_instruction *in, const char *rest)
 {
-    (void)ptx_prefix_take(&rest, ".volatile");
-    in->space = space_take(&rest);
-    (void)ptx_prefix_take(&rest, ".nc");
-    const uint32_t count = ptx_prefix_take(&rest, ".v2")   ? 2
-                           : ptx_prefix_take(&rest, ".v4") ? 4
+    (void)ptx_prefix_skip(&rest, ".volatile");
+    in->space = state_space_parse(&rest);
+    (void)ptx_prefix_skip(&rest, ".nc");
+    const uint32_t count = ptx_prefix_skip(&rest, ".v2")   ? 2
+                           : ptx_prefix_skip(&rest, ".v4") ? 4
                                                            : 1;
     in->element_bytes = ptx_type_bytes(rest);
-    in->variant = ptx_prefix_take(&rest, ".s") ? SIGN_EXTENDED : ZERO_EXTENDED;
+    in->variant = ptx_prefix_skip(&rest, ".s") ? SIGN_EXTENDED : ZERO_EXTENDED;
     in->cost = ACCESS_COST + count;
     return in->element_bytes != 0 && in->operand_count == count + 1;
 }

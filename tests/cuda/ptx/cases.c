@@ -87,7 +87,7 @@ static bool case_is_wanted(void)
 
 /* Charges the last case's cost to the kernels that it launched. The suite calls this before each
    case, as its callback for cancellation. */
-static bool case_charge(void *ctx)
+static bool case_cost_charge_kernels(void *ctx)
 {
     struct run *run = ctx;
     for (struct ptx_usage *k = gm_fake_ptx_usage(); k != NULL; k = k->next) {
@@ -98,7 +98,8 @@ static bool case_charge(void *ctx)
     return false;
 }
 
-static void result_note(void *ctx, uint32_t subject, const struct gm_conformance_result *result)
+static void case_result_record(void *ctx, uint32_t subject,
+                               const struct gm_conformance_result *result)
 {
     struct run *run = ctx;
     char text[GM_CONFORMANCE_TEXT_CHARS];
@@ -145,7 +146,7 @@ static void pass_run(struct run *run, const struct pass *pass, const struct gm_d
         .part_set = pass->part_set,
         .products_only = pass->products_only};
     const struct gm_conformance_calls calls = {
-        .report = result_note, .stop = case_charge, .ctx = run};
+        .report = case_result_record, .stop = case_cost_charge_kernels, .ctx = run};
     struct gm_error err = {0};
     run->pass = pass;
     for (int i = 0; i < PTX_DEVICE_COUNT; i++)

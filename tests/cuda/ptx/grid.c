@@ -41,7 +41,7 @@ static void row_fill(uint32_t *row, uint32_t value, uint32_t mask)
         row[lane] ^= (row[lane] ^ value) & -(mask >> lane & 1);
 }
 
-static void wide_fill(struct ptx_warp *warp, uint32_t row, uint64_t value)
+static void register64_fill(struct ptx_warp *warp, uint32_t row, uint64_t value)
 {
     row_fill(warp->rows[row], (uint32_t)value, PTX_ALL_LANES);
     row_fill(warp->rows[row + 1], (uint32_t)(value >> 32), PTX_ALL_LANES);
@@ -67,7 +67,7 @@ static uint32_t lowest_pc(const struct ptx_warp *warp, uint32_t lanes)
     return lowest;
 }
 
-static struct path path_at(const struct ptx_warp *warp, uint32_t pc)
+static struct path lanes_at_pc(const struct ptx_warp *warp, uint32_t pc)
 {
     uint32_t lanes = 0;
     for (uint32_t lane = 0; lane < PTX_LANES; lane++)
@@ -135,7 +135,7 @@ static const struct ptx_instruction *warp_run(struct ptx_warp *warp)
         const uint32_t live = warp->live, ready = live & ~waiting;
         if (ready == 0)
             ptx_fault(warp, &code[lowest_pc(warp, live)], "only a part of the warp arrives");
-        struct path path = path_at(warp, lowest_pc(warp, ready));
+        struct path path = lanes_at_pc(warp, lowest_pc(warp, ready));
         waiting &= ~path.lanes;
         const enum outcome outcome = path_run(warp, &path, lowest_pc(warp, ready & ~path.lanes));
         row_fill(warp->pcs, path.pc, path.lanes);
@@ -143,7 +143,7 @@ static const struct ptx_instruction *warp_run(struct ptx_warp *warp)
             return &code[path.pc - 1];
         /* The path waits only if no other lanes are at its instruction. Otherwise it tries again
            together with them. */
-        if (outcome == WAITS_FOR_LANES && path_at(warp, path.pc).lanes == path.lanes)
+        if (outcome == WAITS_FOR_LANES && lanes_at_pc(warp, path.pc).lanes == path.lanes)
             waiting |= path.lanes;
         if (warp->live != live) /* exited lanes are no longer awaited */
             waiting = 0;
@@ -209,10 +209,10 @@ static void constants_fill(struct ptx_warp *warp)
     for (uint32_t i = 0; i < kernel->base.param_count; i++) {
         uint64_t value = 0;
         memcpy(&value, launch->params[i], kernel->param_bytes[i]);
-        wide_fill(warp, PTX_ROW_PARAMS + 2 * i, value);
+        register64_fill(warp, PTX_ROW_PARAMS + 2 * i, value);
     }
     for (uint32_t i = 0; i < kernel->immediate_count; i++)
-        wide_fill(warp, kernel->immediates[i].row, kernel->immediates[i].value);
+        register64_fill(warp, kernel->immediates[i].row, kernel->immediates[i].value);
 }
 
 /* Returns memory for the register files. It is reused by the next launch, whose registers thus

@@ -21,7 +21,8 @@ static uint32_t type_read(struct ptx_reader *reader)
     return size_bytes;
 }
 
-static struct ptx_operand rows_take(struct ptx_kernel *kernel, bool wide, uint32_t count)
+static struct ptx_operand register_rows_allocate(struct ptx_kernel *kernel, bool wide,
+                                                 uint32_t count)
 {
     const struct ptx_operand first = {.row = kernel->row_count, .wide = wide};
     kernel->row_count += wide ? 2 * count : count;
@@ -52,7 +53,8 @@ static void registers_read(struct ptx_reader *reader)
             name.count = ptx_number(reader);
             ptx_expect(reader, ">");
         }
-        name.operand = rows_take(reader->kernel, wide, name.count > 0 ? name.count : 1);
+        name.operand =
+            register_rows_allocate(reader->kernel, wide, name.count > 0 ? name.count : 1);
         PTX_APPEND(reader->names, reader->name_count, name);
     } while (ptx_accept(reader, ","));
 }
@@ -65,8 +67,9 @@ uint32_t ptx_param_read(struct ptx_reader *reader)
         ptx_expect(reader, ".align");
         (void)ptx_number(reader);
     }
-    const struct ptx_name name = {
-        .text = ptx_next(reader), .kind = PTX_PARAM, .operand = rows_take(reader->kernel, true, 1)};
+    const struct ptx_name name = {.text = ptx_next(reader),
+                                  .kind = PTX_PARAM,
+                                  .operand = register_rows_allocate(reader->kernel, true, 1)};
     PTX_APPEND(reader->names, reader->name_count, name);
     return size_bytes;
 }
@@ -132,7 +135,7 @@ static struct ptx_operand immediate_of(struct ptx_kernel *kernel, uint64_t value
         if (kernel->immediates[i].value == value)
             return (struct ptx_operand){.row = kernel->immediates[i].row, .wide = true};
     }
-    const struct ptx_operand operand = rows_take(kernel, true, 1);
+    const struct ptx_operand operand = register_rows_allocate(kernel, true, 1);
     PTX_APPEND(kernel->immediates, kernel->immediate_count,
                (struct ptx_immediate){operand.row, value});
     return operand;
@@ -162,7 +165,7 @@ static bool name_matches(const struct ptx_name *name, const char *text, uint32_t
     *index = 0;
     if (name->count == 0)
         return strcmp(name->text, text) == 0;
-    if (!ptx_prefix_take(&text, name->text) || !isdigit((unsigned char)*text))
+    if (!ptx_prefix_skip(&text, name->text) || !isdigit((unsigned char)*text))
         return false;
     char *end;
     *index = strtoul(text, &end, 10);
@@ -174,7 +177,7 @@ struct ptx_operand ptx_operand_read(struct ptx_reader *reader, bool param)
     if (isdigit((unsigned char)*ptx_peek(reader)) || *ptx_peek(reader) == '-')
         return immediate_of(reader->kernel, ptx_number(reader));
     if (ptx_accept(reader, "_")) /* a result that is discarded */
-        return rows_take(reader->kernel, false, 1);
+        return register_rows_allocate(reader->kernel, false, 1);
     const char *text = ptx_next(reader);
     for (uint32_t i = reader->name_count, index; i-- > 0;) {
         struct ptx_name *name = &reader->names[i];

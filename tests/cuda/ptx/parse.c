@@ -85,9 +85,9 @@ static bool param_decode(struct ptx_instruction *in, const char *type)
 static bool decode(struct ptx_instruction *in, bool begins_with_vector)
 {
     const char *rest = in->opcode;
-    if (ptx_prefix_take(&rest, "ld.param") || ptx_prefix_take(&rest, "st.param"))
+    if (ptx_prefix_skip(&rest, "ld.param") || ptx_prefix_skip(&rest, "st.param"))
         return param_decode(in, rest);
-    if (in->operand_count > 2 && ptx_prefix_take(&rest, "mov")) {
+    if (in->operand_count > 2 && ptx_prefix_skip(&rest, "mov")) {
         char opcode[32];
         (void)snprintf(opcode, sizeof opcode, "%s%s", begins_with_vector ? "unpack" : "pack", rest);
         return in->operand_count == 3 && ptx_arithmetic_decode(in, opcode);

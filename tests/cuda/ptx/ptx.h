@@ -224,7 +224,7 @@ static inline uint32_t ptx_float_bits(float x)
 /* ---- helpers ---- */
 
 /* If `*text` begins with `prefix`, skips it and returns true. */
-static inline bool ptx_prefix_take(const char **text, const char *prefix)
+static inline bool ptx_prefix_skip(const char **text, const char *prefix)
 {
     const bool found = strncmp(*text, prefix, strlen(prefix)) == 0;
     *text += found ? strlen(prefix) : 0;

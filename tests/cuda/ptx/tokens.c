@@ -82,7 +82,7 @@ void ptx_expect(struct ptx_reader *reader, const char *text)
 uint64_t ptx_number(struct ptx_reader *reader)
 {
     const char *text = ptx_next(reader), *digits = text;
-    const bool is_float = ptx_prefix_take(&digits, "0f") || ptx_prefix_take(&digits, "0d");
+    const bool is_float = ptx_prefix_skip(&digits, "0f") || ptx_prefix_skip(&digits, "0d");
     char *end;
     const uint64_t value = strtoull(digits, &end, is_float ? 16 : 0);
     if (end == digits || (*end != '\0' && strcmp(end, "U") != 0))

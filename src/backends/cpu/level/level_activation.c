@@ -42,8 +42,8 @@ static GM_INLINE float element_compute(const enum gm_op op, float a, float b)
     }
 }
 
-static GM_INLINE void span_map(const enum gm_op op, const struct stage *stage, size_t at,
-                               size_t count)
+static GM_INLINE void span_op_apply(const enum gm_op op, const struct stage *stage, size_t at,
+                                    size_t count)
 {
     const float *a = stage->a + at, *b = stage->b + at;
     float *y = stage->y + at;
@@ -62,17 +62,17 @@ static GM_INLINE void span_map(const enum gm_op op, const struct stage *stage, s
 static void stage_run(const struct stage *stage, size_t at, size_t count)
 {
     if (stage->op == GM_OP_ADD)
-        span_map(GM_OP_ADD, stage, at, count);
+        span_op_apply(GM_OP_ADD, stage, at, count);
     else if (stage->op == GM_OP_MUL)
-        span_map(GM_OP_MUL, stage, at, count);
+        span_op_apply(GM_OP_MUL, stage, at, count);
     else if (stage->op == GM_OP_SILU)
-        span_map(GM_OP_SILU, stage, at, count);
+        span_op_apply(GM_OP_SILU, stage, at, count);
     else if (stage->op == GM_OP_SILU_GRAD)
-        span_map(GM_OP_SILU_GRAD, stage, at, count);
+        span_op_apply(GM_OP_SILU_GRAD, stage, at, count);
     else if (stage->op == GM_OP_GELU_TANH)
-        span_map(GM_OP_GELU_TANH, stage, at, count);
+        span_op_apply(GM_OP_GELU_TANH, stage, at, count);
     else
-        span_map(GM_OP_GELU_TANH_GRAD, stage, at, count);
+        span_op_apply(GM_OP_GELU_TANH_GRAD, stage, at, count);
 }
 
 static void chain_item_run(void *ctx, size_t item, size_t thread)

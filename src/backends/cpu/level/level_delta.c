@@ -55,7 +55,8 @@ static void lines_clear(struct lines *s)
     memset(s->at, 0, s->n * sizeof *s->at);
 }
 
-static void decay_dot(struct lines *restrict s, float decay, const float *y, float *restrict dots)
+static void state_decay_and_dot(struct lines *restrict s, float decay, const float *y,
+                                float *restrict dots)
 {
     if (decay == 0.0f) {
         lines_clear(s);
@@ -64,14 +65,14 @@ static void decay_dot(struct lines *restrict s, float decay, const float *y, flo
     update_and_dot(DECAY, s, &decay, NULL, y, dots);
 }
 
-static void add_dot(struct lines *restrict s, const float *x, const float *restrict factors,
-                    const float *y, float *restrict dots)
+static void state_add_and_dot(struct lines *restrict s, const float *x,
+                              const float *restrict factors, const float *y, float *restrict dots)
 {
     update_and_dot(ADD, s, x, factors, y, dots);
 }
 
-static void subtract_decay(struct lines *restrict s, const float *x, const float *restrict factors,
-                           float decay)
+static void state_subtract_and_decay(struct lines *restrict s, const float *x,
+                                     const float *restrict factors, float decay)
 {
     if (decay == 0.0f) {
         lines_clear(s);
@@ -144,12 +145,12 @@ static void forward_chunk(const struct job *job, struct gm_delta_span span, size
         floats_prefetch(q + key, z.key_dim);
         floats_prefetch(v + at, s->count);
         floats_prefetch(k + gm_delta_key_at(z, next, span.head), z.key_dim);
-        decay_dot(s, gm_delta_decay(gates[gate], offsets[row]), k + key, dots);
+        state_decay_and_dot(s, gm_delta_decay(gates[gate], offsets[row]), k + key, dots);
         for (size_t l = 0; l < s->count; l++)
             e[l] = v[at + l] - dots[l];
         for (size_t l = 0; l < LANES; l++)
             update[l] = beta * e[l];
-        add_dot(s, k + key, update, q + key, dots);
+        state_add_and_dot(s, k + key, update, q + key, dots);
         lanes_store(s, dots, (float *)out[0] + at);
         lanes_store(s, e, (float *)out[3] + at);
     }
@@ -170,16 +171,16 @@ static void backward_chunk(const struct job *job, struct gm_delta_span span, siz
         floats_prefetch(k + gm_delta_key_at(z, next, span.head), z.key_dim);
         floats_prefetch(d_o + gm_delta_value_at(z, next, span.head) + j, d->count);
         memcpy(own, d_o + at, d->count * sizeof *own);
-        add_dot(d, q + key, own, k + key, dv);
+        state_add_and_dot(d, q + key, own, k + key, dv);
         for (size_t l = 0; l < LANES; l++)
             dv[l] *= factors[gate + z.heads];
-        subtract_decay(d, k + key, dv, factors[gate]);
+        state_subtract_and_decay(d, k + key, dv, factors[gate]);
         lanes_store(d, dv, (float *)job->call->out[0] + at);
     }
 }
 
 /* Runs one work item: a block of the state's columns, for one head of one sequence. */
-static void columns_item(void *ctx, size_t item, size_t thread)
+static void state_columns_compute(void *ctx, size_t item, size_t thread)
 {
     (void)thread;
     const struct job *job = ctx;
@@ -209,8 +210,8 @@ void GM_LEVEL(gm_cpu_delta_rule_run)(const struct gm_cpu_call *call)
 {
     struct job job = {call, gm_delta_dims_get(call->node, call->inputs), 0};
     job.blocks = (job.z.value_dim + LANES - 1) / LANES;
-    gm_pool_run(call->pool, call->inputs[0]->dims[0] * job.z.heads * job.blocks, columns_item,
-                &job);
+    gm_pool_run(call->pool, call->inputs[0]->dims[0] * job.z.heads * job.blocks,
+                state_columns_compute, &job);
 }
 
 /* The gradients of q and k for one chunk's tokens, summed over the heads processed so far. */
@@ -235,12 +236,12 @@ static void head_grad_qk_add(const struct job *job, size_t chunk, size_t head, s
         floats_prefetch(e + at, n);
         floats_prefetch(d_o + at, n);
         floats_prefetch(dv + gm_delta_value_at(z, row + (row + 1 < span.end), head), n);
-        decay_dot(s, factors[gate], dv + at, dots);
+        state_decay_and_dot(s, factors[gate], dv + at, dots);
         for (size_t l = 0; l < s->count; l++) {
             sums->dk[row - span.first][l] -= dots[l];
             own[l] = factors[gate + z.heads] * k[key + l];
         }
-        add_dot(s, e + at, own, d_o + at, dots);
+        state_add_and_dot(s, e + at, own, d_o + at, dots);
         for (size_t l = 0; l < LANES; l++)
             sums->dq[row - span.first][l] += dots[l];
     }
@@ -251,17 +252,17 @@ static void head_grad_qk_add(const struct job *job, size_t chunk, size_t head, s
         const size_t gate = gm_delta_gate_at(z, row, head);
         float *dk = sums->dk[row - span.first];
         memcpy(own, q + key, s->count * sizeof *own);
-        add_dot(s, d_o + at, own, e + at, dots);
+        state_add_and_dot(s, d_o + at, own, e + at, dots);
         for (size_t l = 0; l < LANES; l++)
             dk[l] = fmaf(factors[gate + z.heads], dots[l], dk[l]);
         memcpy(own, k + key, s->count * sizeof *own);
-        subtract_decay(s, dv + at, own, factors[gate]);
+        state_subtract_and_decay(s, dv + at, own, factors[gate]);
     }
 }
 
 /* Runs one work item of the gradients of q and k: a block of the state's rows, for one key head in
    one chunk of tokens. */
-static void rows_item(void *ctx, size_t item, size_t thread)
+static void grad_qk_rows_compute(void *ctx, size_t item, size_t thread)
 {
     (void)thread;
     const struct job *job = ctx;
@@ -286,5 +287,5 @@ void GM_LEVEL(gm_cpu_delta_rule_grad_qk_run)(const struct gm_cpu_call *call)
     struct job job = {call, gm_delta_dims_get(call->node, call->inputs), 0};
     const size_t chunks = call->inputs[0]->dims[0] * gm_delta_chunk_count(job.z);
     job.blocks = (job.z.key_dim + LANES - 1) / LANES;
-    gm_pool_run(call->pool, chunks * job.z.key_heads * job.blocks, rows_item, &job);
+    gm_pool_run(call->pool, chunks * job.z.key_heads * job.blocks, grad_qk_rows_compute, &job);
 }

@@ -30,7 +30,7 @@ struct product {
     struct gm_cpu_call call;
 };
 
-static size_t aligned(size_t bytes)
+static size_t aligned_size_bytes(size_t bytes)
 {
     return gm_size_round_up(bytes, ALIGN_BYTES);
 }
@@ -64,17 +64,17 @@ static struct job job_of(const struct gm_cpu_call *call)
     const size_t tiles = gm_size_max(gm_size_min(job.m, job.experts), job.m / TILE_ROWS);
     job.pool = tiles < TILES_PER_THREAD * gm_pool_thread_count(call->pool) ? call->pool : NULL;
     job.tile_rows = gm_size_min(job.m, TILE_ROWS);
-    job.lists_bytes = aligned((job.m + job.experts) * sizeof(uint32_t) +
-                              (job.experts + job.m / TILE_ROWS) * sizeof(struct tile));
-    job.a_bytes = aligned(job.tile_rows * job.terms * sizeof(float));
-    job.y_bytes = aligned(job.tile_rows * job.n * sizeof(float));
+    job.lists_bytes = aligned_size_bytes((job.m + job.experts) * sizeof(uint32_t) +
+                                         (job.experts + job.m / TILE_ROWS) * sizeof(struct tile));
+    job.a_bytes = aligned_size_bytes(job.tile_rows * job.terms * sizeof(float));
+    job.y_bytes = aligned_size_bytes(job.tile_rows * job.n * sizeof(float));
     /* Try every row count, since a smaller matmul may need more scratch memory. */
     for (size_t rows = 1; rows <= job.tile_rows; rows++) {
         struct product p;
         matmul_init(&p, &job, rows);
         job.area_bytes = gm_size_max(job.area_bytes, GM_LEVEL(gm_cpu_matmul_scratch)(&p.call));
     }
-    job.area_bytes = aligned(job.area_bytes) + job.a_bytes + job.y_bytes;
+    job.area_bytes = aligned_size_bytes(job.area_bytes) + job.a_bytes + job.y_bytes;
     return job;
 }
 

@@ -241,9 +241,9 @@ static GM_INLINE void tile_multiply_all(enum gm_dtype dtype, const struct tile *
 
 /* Multiplies a band of rows by `count` vectors. `next` is the band that this thread will probably
    read afterwards, for prefetching, or NULL. */
-static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct band *band,
-                                       const struct band *next, const float *x, size_t count,
-                                       float (*totals)[ROWS])
+static GM_INLINE void band_multiply_typed(enum gm_dtype dtype, const struct band *band,
+                                          const struct band *next, const float *x, size_t count,
+                                          float (*totals)[ROWS])
 {
     const struct gm_matrix *matrix = &band->matrix;
     const size_t step = tile_cols(dtype), all = matrix->cols;
@@ -271,15 +271,15 @@ static void band_multiply(const struct band *band, const struct band *next, cons
                           size_t count, float (*totals)[ROWS])
 {
     if (band->matrix.dtype == GM_DTYPE_BF16)
-        band_multiply_as(GM_DTYPE_BF16, band, next, x, count, totals);
+        band_multiply_typed(GM_DTYPE_BF16, band, next, x, count, totals);
     else if (band->matrix.dtype == GM_DTYPE_F16)
-        band_multiply_as(GM_DTYPE_F16, band, next, x, count, totals);
+        band_multiply_typed(GM_DTYPE_F16, band, next, x, count, totals);
     else if (band->matrix.dtype == GM_DTYPE_NF4)
-        band_multiply_as(GM_DTYPE_NF4, band, next, x, count, totals);
+        band_multiply_typed(GM_DTYPE_NF4, band, next, x, count, totals);
     else if (band->matrix.dtype == GM_DTYPE_Q8)
-        band_multiply_as(GM_DTYPE_Q8, band, next, x, count, totals);
+        band_multiply_typed(GM_DTYPE_Q8, band, next, x, count, totals);
     else
-        band_multiply_as(GM_DTYPE_F32, band, next, x, count, totals);
+        band_multiply_typed(GM_DTYPE_F32, band, next, x, count, totals);
 }
 
 void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, size_t count,
@@ -344,7 +344,7 @@ static size_t thread_first_row(const struct job *job, const struct gm_matrix *ma
 
 /* Runs a work item of rows. In a small model each matrix has few bands, so to keep memory busy
    between matrices, a thread's last band prefetches the thread's first band of the next matrix. */
-static void rows_item(void *ctx, size_t item_index, size_t thread_index)
+static void row_range_multiply(void *ctx, size_t item_index, size_t thread_index)
 {
     const struct job *job = ctx;
     const size_t rows = job->matrix.rows,
@@ -365,7 +365,7 @@ static void rows_item(void *ctx, size_t item_index, size_t thread_index)
 
 /* Runs a work item of one vector times a 16-bit matrix that is stored as (in, out). Adjacent
    outputs are adjacent in memory, so nothing needs transposing. */
-static void columns_item(void *ctx, size_t item_index, size_t thread_index)
+static void column_range_multiply(void *ctx, size_t item_index, size_t thread_index)
 {
     const struct job *job = ctx;
     const struct gm_matrix *matrix = &job->matrix;
@@ -437,11 +437,12 @@ bool GM_LEVEL(gm_cpu_matvec_try)(const struct gm_cpu_call *call)
                       .vector_count = count};
     if (by_rows) {
         job.item_size = item_rows(&job.matrix, count);
-        gm_pool_run(call->pool, gm_size_divide_up(rows, job.item_size), rows_item, &job);
+        gm_pool_run(call->pool, gm_size_divide_up(rows, job.item_size), row_range_multiply, &job);
     } else {
         const size_t share = gm_size_divide_up(cols, ROWS * gm_pool_thread_count(call->pool));
         job.item_size = gm_size_min(ROWS * share, STRIP);
-        gm_pool_run(call->pool, gm_size_divide_up(cols, job.item_size), columns_item, &job);
+        gm_pool_run(call->pool, gm_size_divide_up(cols, job.item_size), column_range_multiply,
+                    &job);
     }
     return true;
 }

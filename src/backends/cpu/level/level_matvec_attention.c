@@ -77,9 +77,9 @@ static float softmax_weights_make(float *scores, size_t from, size_t end, float 
 
 /* Computes `count` dimensions of the output, from `first` on, as the weighted mean of the
    values. */
-static GM_INLINE void values_mix(const struct job *job, struct sequence values,
-                                 const float *weights, size_t from, size_t end, size_t first,
-                                 size_t count, float sum, float *o)
+static GM_INLINE void values_weighted_mean(const struct job *job, struct sequence values,
+                                           const float *weights, size_t from, size_t end,
+                                           size_t first, size_t count, float sum, float *o)
 {
     float totals[CHUNK] = {0};
     for (size_t j = from; j < end;) {
@@ -99,18 +99,18 @@ static GM_INLINE void values_mix(const struct job *job, struct sequence values,
         o[first + d] = gm_f32_canonical(GM_DIV(totals[d], sum));
 }
 
-static void head_finish(const struct job *job, struct sequence values, float *scores, size_t from,
-                        size_t end, float *o)
+static void head_output_compute(const struct job *job, struct sequence values, float *scores,
+                                size_t from, size_t end, float *o)
 {
     const float sum =
         softmax_weights_make(scores, from, end, gm_attr_to_f32(job->call->node->attrs[2]));
     size_t first = 0;
     for (; first + CHUNK <= job->head_dim; first += CHUNK)
-        values_mix(job, values, scores, from, end, first, CHUNK, sum, o);
+        values_weighted_mean(job, values, scores, from, end, first, CHUNK, sum, o);
     for (; first + CHUNK / 2 <= job->head_dim; first += CHUNK / 2)
-        values_mix(job, values, scores, from, end, first, CHUNK / 2, sum, o);
+        values_weighted_mean(job, values, scores, from, end, first, CHUNK / 2, sum, o);
     if (first < job->head_dim)
-        values_mix(job, values, scores, from, end, first, job->head_dim - first, sum, o);
+        values_weighted_mean(job, values, scores, from, end, first, job->head_dim - first, sum, o);
 }
 
 /* Computes one query's attention for a work item's heads, which begin at element `at` of the
@@ -124,7 +124,7 @@ static void heads_attend(const struct job *job, size_t at, struct sequence keys,
     scores_make(job, q, job->item_heads, keys, from, gm_size_min(keys.past, end), scores);
     scores_make(job, q, job->item_heads, keys, gm_size_max(from, keys.past), end, scores);
     for (size_t i = 0; i < job->item_heads; i++)
-        head_finish(job, values, scores + i * job->width, from, end, o + i * job->head_dim);
+        head_output_compute(job, values, scores + i * job->width, from, end, o + i * job->head_dim);
 }
 
 static size_t kv_column(const struct job *job, size_t head)
@@ -308,8 +308,8 @@ static void prompt_attend(const struct job *job, size_t plane, size_t thread_ind
     for (size_t i = 0; i < count; i++) {
         const size_t at = plane + i / job->item_heads * job->heads + i % job->item_heads;
         const struct gm_span span = cache_span_of(job, at);
-        head_finish(job, cached_rows(job, at, true), scores + i * job->width, span.first, span.end,
-                    (float *)job->call->out[0] + at * job->head_dim);
+        head_output_compute(job, cached_rows(job, at, true), scores + i * job->width, span.first,
+                            span.end, (float *)job->call->out[0] + at * job->head_dim);
     }
 }
 

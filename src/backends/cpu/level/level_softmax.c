@@ -44,7 +44,7 @@ static void forward_row(const struct gm_cpu_call *call, size_t row, size_t n, gm
         exponentials_write(x + first, count, m, n, e);
         gm_row_sum_block(&sum, gm_sum_block(e, (gm_u32)count));
     }
-    const float l = gm_row_sum_end(&sum), norm = gm_softmax_norm(l, is_log);
+    const float l = gm_row_sum_end(&sum), norm = gm_softmax_normalizer(l, is_log);
     ((float *)call->out[1])[row] = gm_f32_canonical(m);
     ((float *)call->out[2])[row] = gm_f32_canonical(l);
     if (is_log) {

@@ -11,8 +11,8 @@ enum { ROWS = GM_GEMM_ROWS_MAX, PANELS = 2 };
 
 /* Adds one row's sums for a segment of K to its totals in C. Returns whether all totals are
    finite. */
-static gm_u32 row_finish(const struct gm_gemm_tile *tile, const float *bias, size_t at,
-                         const float *chain)
+static gm_u32 row_totals_add(const struct gm_gemm_tile *tile, const float *bias, size_t at,
+                             const float *chain)
 {
     const bool biased = tile->last && bias != NULL;
     const float *addend = tile->last && tile->addend != NULL ? tile->addend + at : NULL;
@@ -49,8 +49,8 @@ static void tile_run(const struct gm_gemm_tile *tile, size_t panels, size_t rows
     gm_tc_tile_run(&t, chain);
     for (size_t i = 0; i < panels * rows; i++) {
         const size_t column = i / rows * GM_TC_COLUMNS;
-        finite &= row_finish(tile, tile->bias == NULL ? NULL : tile->bias + column,
-                             i % rows * tile->c_row_stride + column, chain[i]);
+        finite &= row_totals_add(tile, tile->bias == NULL ? NULL : tile->bias + column,
+                                 i % rows * tile->c_row_stride + column, chain[i]);
     }
     if (finite == 0 && tile->last && tile->not_finite != NULL)
         atomic_store_explicit(tile->not_finite, true, memory_order_relaxed);

@@ -68,7 +68,7 @@ static bool is_tapped(const struct work *w, gm_value value)
 
 /* ---- analysing the original steps ---- */
 
-static void norm_replace(struct work *w, uint32_t s)
+static void norm_kernel_replace(struct work *w, uint32_t s)
 {
     for (size_t n = 0; n < sizeof NORMS / sizeof *NORMS; n++) {
         struct gm_step_arg args[NORM_ARGS];
@@ -111,7 +111,7 @@ static void uses_count(struct work *w)
     for (gm_value v = 0; v < w->program->value_count; v++)
         w->values[v].reads = is_tapped(w, v);
     for (uint32_t s = 0; s < w->list.count; s++) {
-        norm_replace(w, s);
+        norm_kernel_replace(w, s);
         thin_matmul_replace(w, s);
         const struct gm_step *step = &w->list.steps[s];
         const struct gm_step_arg *args = args_of(w, s);
@@ -212,7 +212,7 @@ static void column_sums_fuse(struct work *w)
             w->steps[w->values[x].writer - i].sums = true;
         w->values[x].reads--;
         w->steps[s].gone = true;
-        args_of(w, s + 1)[0] = form_arg(w, GM_CUDA_FORM_SUMS, x);
+        args_of(w, s + 1)[0] = value_form_arg(w, GM_CUDA_FORM_SUMS, x);
     }
 }
 
@@ -237,7 +237,8 @@ static bool is_plain_copy(const struct work *w, uint32_t s)
 
 /* Makes an operation's steps [first, end) use the value `copy` instead of the scratch memory that
    step s wrote, and closes the gap in their scratch memory. */
-static void copy_use(struct work *w, uint32_t first, uint32_t end, uint32_t s, uint64_t copy)
+static void scratch_replace_by_copy(struct work *w, uint32_t first, uint32_t end, uint32_t s,
+                                    uint64_t copy)
 {
     const uint64_t at = args_of(w, s)[OPERAND_Y].number, align = GM_PLAN_ALIGN_BYTES;
     const uint64_t size_bytes =
@@ -264,7 +265,7 @@ static bool int8_copy_try_fuse(struct work *w, uint64_t x)
     if (p == NULL || !p->pads)
         return w->steps[writer].copies = chain_writer_count(w, x) == 1 && !w->steps[writer].sums &&
                                          cols_of(w, x) % GM_INT8_BLOCK == 0;
-    args_of(w, writer)[p->y + 1] = form_arg(w, GM_CUDA_FORM_COPY, x);
+    args_of(w, writer)[p->y + 1] = value_form_arg(w, GM_CUDA_FORM_COPY, x);
     step->kernel = p->adds ? GM_KERNEL_tensor_norm_grad_codes : GM_KERNEL_tensor_norm_codes;
     return true;
 }
@@ -279,11 +280,11 @@ static bool bf16_copy_try_fuse(struct work *w, uint64_t x)
     if (p == NULL || (!p->pads && !needs_no_padding(cols_of(w, x))) ||
         (is_matmul(p) && w->list.steps[writer].rows != 1))
         return count > 0;
-    args_of(w, writer)[p->y + 1] = form_arg(w, GM_CUDA_FORM_COPY, x);
+    args_of(w, writer)[p->y + 1] = value_form_arg(w, GM_CUDA_FORM_COPY, x);
     return true;
 }
 
-static void copy_share(struct work *w, uint32_t first, uint32_t end, uint32_t s)
+static void operand_copy_share(struct work *w, uint32_t first, uint32_t end, uint32_t s)
 {
     const uint64_t x = args_of(w, s)[OPERAND_X].number;
     const uint32_t node = w->list.steps[s].node;
@@ -292,7 +293,7 @@ static void copy_share(struct work *w, uint32_t first, uint32_t end, uint32_t s)
         w->far || node - (v->copied ? v->copy_node : w->list.steps[v->writer].node) <= NEAR_NODES;
     if (v->copied && !near)
         return;
-    copy_use(w, first, end, s, form_arg(w, GM_CUDA_FORM_COPY, x).number);
+    scratch_replace_by_copy(w, first, end, s, value_form_arg(w, GM_CUDA_FORM_COPY, x).number);
     w->steps[s].gone =
         v->copied || (near && (is_int8(w) ? int8_copy_try_fuse : bf16_copy_try_fuse)(w, x));
     v->reads -= w->steps[s].gone;
@@ -303,7 +304,7 @@ static void copy_share(struct work *w, uint32_t first, uint32_t end, uint32_t s)
 /* Lets operations share the copies of their operands. A sliced matmul
    (backend/lower/lower_slices.h) is skipped, because it reuses its scratch memory for each
    slice. */
-static void copies_share(struct work *w)
+static void operand_copies_share(struct work *w)
 {
     const struct gm_step *steps = w->list.steps;
     for (uint32_t first = 0, end = 0; first<w->list.count; first = end> first ? end : first + 1) {
@@ -313,7 +314,7 @@ static void copies_share(struct work *w)
             sliced = sliced || steps[end].kernel == GM_KERNEL_copy_cols;
         for (uint32_t s = first; s < end && !sliced; s++) {
             if (is_plain_copy(w, s))
-                copy_share(w, first, end, s);
+                operand_copy_share(w, first, end, s);
         }
     }
 }
@@ -351,7 +352,7 @@ static void passes_run(struct work *w)
     gm_cuda_matmul_hashing_mark(w);
     additions_fuse(w);
     column_sums_fuse(w);
-    copies_share(w);
+    operand_copies_share(w);
     gm_cuda_matmul_hashing_apply(w);
     gm_cuda_chain_hashing_mark(w);
     gm_cuda_chains_fuse(w);
@@ -371,7 +372,7 @@ static enum gm_status fusion_try(struct work *w, struct gm_steps *steps, struct 
     if (!w->tapped)
         GM_TRY(gm_cuda_roots_defer(w, out));
     steps_compact(w);
-    GM_TRY(gm_cuda_fused_place(w, out));
+    GM_TRY(gm_cuda_fused_offsets_assign(w, out));
     if (out->arena_bytes + w->list.scratch_bytes + out->late_bytes >
         steps->plan->arena_bytes + steps->scratch_bytes + GM_CUDA_FUSE_SLACK_BYTES +
             steps->plan->spare_bytes) {
@@ -384,7 +385,8 @@ static enum gm_status fusion_try(struct work *w, struct gm_steps *steps, struct 
     return GM_OK;
 }
 
-static enum gm_status fuse(struct gm_steps *steps, bool tapped, bool far, struct gm_cuda_fused *out)
+static enum gm_status steps_fuse(struct gm_steps *steps, bool tapped, bool far,
+                                 struct gm_cuda_fused *out)
 {
     const size_t most = steps->count + (size_t)steps->plan->record_count;
     struct work w = {.list = *steps, .program = steps->program, .tapped = tapped, .far = far};
@@ -416,7 +418,7 @@ enum gm_status gm_cuda_fuse(struct gm_steps *steps, bool tapped, struct gm_cuda_
         return GM_OK;
     for (int attempt = tapped || steps->plan->record_count == 0 ? 2 : 0;
          attempt < 4 && out->offsets == NULL; attempt++) {
-        if (fuse(steps, attempt >= 2, attempt % 2 == 0, out) != GM_OK)
+        if (steps_fuse(steps, attempt >= 2, attempt % 2 == 0, out) != GM_OK)
             return gm_error_set(err, GM_NO_MEMORY,
                                 "cuda: no memory to fuse the launches of a program");
     }

@@ -87,13 +87,13 @@ struct chain gm_cuda_elementwise_chain_of(const struct work *w, uint32_t s)
 /* ---- merging chains ---- */
 
 /* Returns the only step that writes `value`, if that step is elementwise, and otherwise NULL. */
-static struct step *chained_writer(const struct work *w, uint64_t value)
+static struct step *sole_elementwise_writer(const struct work *w, uint64_t value)
 {
     struct step *writer = &w->steps[w->values[value].writer];
     return w->values[value].writes == 1 && writer->chain.count > 0 ? writer : NULL;
 }
 
-static void reads_add(struct work *w, const struct chain *c, int change)
+static void read_counts_adjust(struct work *w, const struct chain *c, int change)
 {
     w->values[c->x].reads += (uint32_t)change;
     for (uint32_t i = 0; i < c->count; i++) {
@@ -102,7 +102,7 @@ static void reads_add(struct work *w, const struct chain *c, int change)
     }
 }
 
-static bool reads_arena_alone(const struct work *w, const struct chain *c)
+static bool reads_only_arena_values(const struct work *w, const struct chain *c)
 {
     for (uint32_t i = 0; i < c->count; i++) {
         if (c->with[i].kind == GM_STEP_VALUE && !in_arena(w, c->with[i].number))
@@ -116,7 +116,7 @@ static bool reads_arena_alone(const struct work *w, const struct chain *c)
    costs them no extra memory traffic. */
 static const struct chain *mergeable_chain_of(const struct work *w, uint32_t s, uint64_t value)
 {
-    const struct step *writer = chained_writer(w, value);
+    const struct step *writer = sole_elementwise_writer(w, value);
     if (writer == NULL)
         return NULL;
     const struct chain *head = &writer->chain;
@@ -128,7 +128,7 @@ static const struct chain *mergeable_chain_of(const struct work *w, uint32_t s, 
         unary ? near || w->values[head->x].last_node >= node
               : near && v->reads == 1 && !v->copied && !writer->sums && writer->root == 0;
     const bool fits = head->count < GM_TM_STAGES && !(head->scales && w->steps[s].chain.scales);
-    return gains && fits && reads_arena_alone(w, head) ? head : NULL;
+    return gains && fits && reads_only_arena_values(w, head) ? head : NULL;
 }
 
 static void chain_extend(struct work *w, uint32_t s)
@@ -150,8 +150,8 @@ static void chain_extend(struct work *w, uint32_t s)
     longer.y = c->y;
     if (c->scales)
         longer.scales = true, longer.factor = c->factor;
-    reads_add(w, c, -1);
-    reads_add(w, &longer, 1);
+    read_counts_adjust(w, c, -1);
+    read_counts_adjust(w, &longer, 1);
     *c = longer;
     w->steps[s].longer = true;
 }
@@ -164,7 +164,7 @@ static void unread_chains_drop(struct work *w)
             w->values[step->chain.y].reads > 0)
             continue;
         step->gone = true;
-        reads_add(w, &step->chain, -1);
+        read_counts_adjust(w, &step->chain, -1);
     }
 }
 
@@ -202,7 +202,7 @@ static void chain_launch_write(struct work *w, uint32_t s)
         c->with[2],
         c->with[3],
         w->values[c->y].reads > 0 ? value_arg(c->y) : null_arg(),
-        step->copies ? form_arg(w, GM_CUDA_FORM_COPY, c->y) : null_arg(),
+        step->copies ? value_form_arg(w, GM_CUDA_FORM_COPY, c->y) : null_arg(),
         {.kind = GM_STEP_U64, .number = rows},
         u32_arg(c->cols),
         u32_arg(cols_of(w, c->x)),
@@ -211,7 +211,7 @@ static void chain_launch_write(struct work *w, uint32_t s)
         u32_arg(c->y_first),
         u32_arg(stages),
         {.kind = GM_STEP_F32, .f32 = c->factor},
-        form_arg(w, GM_CUDA_FORM_SUMS, c->y)};
+        value_form_arg(w, GM_CUDA_FORM_SUMS, c->y)};
     struct gm_step *launch = &w->list.steps[s];
     if (step->root != 0) {
         hashing_launch_write(w, s, args);

@@ -12,7 +12,7 @@ uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t val
     switch (value / program->value_count) {
     case GM_CUDA_FORM_COPY:
         return sizeof(uint32_t) * (program->profile == GM_PROFILE_INT8
-                                       ? gm_lower_int8_words(rows, cols)
+                                       ? gm_lower_int8_operand_words(rows, cols)
                                        : rows * gm_lower_gpu_words(cols));
     case GM_CUDA_FORM_SUMS:
         return gm_lower_segments(rows) * cols * sizeof(float);
@@ -33,7 +33,8 @@ static uint64_t deferred_offset_of(const struct work *w, uint64_t value)
 
 /* Makes a memory block for each arena value, in the order of first use, and returns their count.
    numbers[v] gets the number of value v's block, counted from 1. */
-static uint32_t blocks_find(const struct work *w, struct gm_plan_block *blocks, uint64_t *numbers)
+static uint32_t arena_blocks_build(const struct work *w, struct gm_plan_block *blocks,
+                                   uint64_t *numbers)
 {
     const struct gm_steps *steps = &w->list;
     uint32_t count = 0;
@@ -60,7 +61,7 @@ static enum gm_status offsets_assign(const struct work *w, struct gm_plan_block 
                                      struct gm_cuda_fused *out)
 {
     const struct gm_steps *steps = &w->list;
-    const uint32_t count = blocks_find(w, blocks, out->offsets);
+    const uint32_t count = arena_blocks_build(w, blocks, out->offsets);
     GM_TRY(count <= GM_PLAN_BY_SIZE_MAX
                ? gm_plan_fit_by_size(blocks, count, &out->arena_bytes)
                : gm_plan_fit_by_time(blocks, count, steps->count, &out->arena_bytes));
@@ -74,7 +75,7 @@ static enum gm_status offsets_assign(const struct work *w, struct gm_plan_block 
     return GM_OK;
 }
 
-enum gm_status gm_cuda_fused_place(const struct work *w, struct gm_cuda_fused *out)
+enum gm_status gm_cuda_fused_offsets_assign(const struct work *w, struct gm_cuda_fused *out)
 {
     const size_t most = GM_CUDA_FORM_COUNT * (size_t)w->program->value_count;
     struct gm_plan_block *blocks = gm_mem_new(most, sizeof *blocks);

@@ -126,7 +126,8 @@ static uint32_t deferrable_steps_find(const struct work *w, struct late *out)
 
 /* Keeps a deferred step's input alive until the end of the run, stored right after the input of the
    previous deferred step. */
-static void input_keep(struct work *w, const struct late *late, struct gm_cuda_fused *out)
+static void deferred_input_keep_alive(struct work *w, const struct late *late,
+                                      struct gm_cuda_fused *out)
 {
     struct gm_step_arg *args = args_of(w, late->step);
     if (late->shape[1] != 0) {
@@ -158,7 +159,7 @@ enum gm_status gm_cuda_roots_defer(struct work *w, struct gm_cuda_fused *out)
         _Static_assert((int)HASH_FIRST == (int)PARENTS_FIRST, "both kernels name the root there");
         out->late_roots[i] = (uint32_t)first->number;
         first->number = w->list.plan->record_count + i;
-        input_keep(w, &lates[i], out);
+        deferred_input_keep_alive(w, &lates[i], out);
         w->steps[s].gone = true;
         if (i > 0 && lates[i].shape[0] == lates[i - 1].shape[0] &&
             lates[i].shape[1] == lates[i - 1].shape[1]) {

@@ -98,8 +98,8 @@ static inline struct gm_step_arg null_arg(void)
     return (struct gm_step_arg){.kind = GM_STEP_U64};
 }
 
-static inline struct gm_step_arg form_arg(const struct work *w, enum gm_cuda_form form,
-                                          uint64_t value)
+static inline struct gm_step_arg value_form_arg(const struct work *w, enum gm_cuda_form form,
+                                                uint64_t value)
 {
     return value_arg((uint64_t)form * w->program->value_count + value);
 }
@@ -126,7 +126,8 @@ const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value)
 
 /* Assigns arena offsets to the values, each of which lives from the first step that uses it to the
    last. Can fail with GM_NO_MEMORY. */
-enum gm_status gm_cuda_fused_place(const struct work *w, struct gm_cuda_fused *out) GM_MUST_USE;
+enum gm_status gm_cuda_fused_offsets_assign(const struct work *w,
+                                            struct gm_cuda_fused *out) GM_MUST_USE;
 
 /* ---- fuse_roots.c ---- */
 

@@ -63,13 +63,13 @@ static __device__ __forceinline__ void gm_at_get(const gm_half *x, float v[8])
 }
 
 /* Stores two adjacent elements in the tensor's type. */
-static __device__ __forceinline__ void gm_at_put(float *x, float first, float second)
+static __device__ __forceinline__ void gm_at_pair_store(float *x, float first, float second)
 {
     x[0] = first;
     x[1] = second;
 }
 
-static __device__ __forceinline__ void gm_at_put(gm_half *x, float first, float second)
+static __device__ __forceinline__ void gm_at_pair_store(gm_half *x, float first, float second)
 {
     *reinterpret_cast<gm_u32 *>(x) = gm_bf16_pair(first, second);
 }
@@ -251,8 +251,8 @@ static __device__ __forceinline__ void gm_at_store(const gm_at_head<T> &x, gm_u3
         if (row >= x.rows)
             continue;
         _Pragma("unroll") for (gm_u32 j = 0; j < GM_AT_COLUMNS; j++)
-            gm_at_put(x.at + row * x.step + gm_at_column(j, 0), c[j][2 * half] * factor,
-                      c[j][2 * half + 1] * factor);
+            gm_at_pair_store(x.at + row * x.step + gm_at_column(j, 0), c[j][2 * half] * factor,
+                             c[j][2 * half + 1] * factor);
     }
 }
 

@@ -70,8 +70,8 @@ void gm_k_tensor_operand(GM_GLOBAL const float *x, GM_GLOBAL gm_u32 *y, gm_u32 d
 /* Starts to copy the tile's 32 terms from `word` on into a stage, in vectors of 16 bytes. A
    transposed operand has no padding along K, so cp.async fills its missing terms with zeros. */
 template <gm_u32 WARP_TILE, bool TRANS>
-static __device__ __forceinline__ void gm_te_fetch(gm_u32 *stage, const gm_te_operand &x,
-                                                   gm_u32 word)
+static __device__ __forceinline__ void gm_te_tile_load_async(gm_u32 *stage, const gm_te_operand &x,
+                                                             gm_u32 word)
 {
     enum { ROW_VECTORS = TRANS ? WARP_TILE / 4 : 4 };
     GM_UNROLL
@@ -105,8 +105,8 @@ static __device__ __forceinline__ void gm_te_main_loop(
        newest therefore always completes the stage that is needed next. */
     auto fetch = [&]() {
         if (next < end) {
-            gm_te_fetch<WARP_TILE, TRANS_A>(stages[next_stage][0], tile.left, next);
-            gm_te_fetch<WARP_TILE, TRANS_B>(stages[next_stage][1], tile.right, next);
+            gm_te_tile_load_async<WARP_TILE, TRANS_A>(stages[next_stage][0], tile.left, next);
+            gm_te_tile_load_async<WARP_TILE, TRANS_B>(stages[next_stage][1], tile.right, next);
         }
         gm_copies_close();
         next += GM_TE_WORDS;

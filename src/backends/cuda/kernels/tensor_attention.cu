@@ -49,8 +49,8 @@ static __device__ __forceinline__ float gm_ta_partial_sums_reduce(float x[4][2])
 
 /* Ends a block of 4,096 keys, by adding its total to partial sum `block` % 32 of the second level.
    The variable index moves the rarely used `blocks` to local memory, which frees registers. */
-static __device__ __forceinline__ void gm_ta_block_end(gm_ta_lanes &blocks, gm_ta_lanes &lanes,
-                                                       gm_u32 block)
+static __device__ __forceinline__ void gm_ta_block_total_add(gm_ta_lanes &blocks,
+                                                             gm_ta_lanes &lanes, gm_u32 block)
 {
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
@@ -94,15 +94,15 @@ static __device__ __forceinline__ void gm_ta_max_pass(float row_max[2],
     float s[GM_AT_COLUMNS][4];
     auto fetch = [&](gm_u32 stage, gm_u32 first) {
         if constexpr (!GM_TA_STREAMED<PANELS>)
-            gm_ta_fetch_all<PANELS>(stages[stage].x, in.k, first);
+            gm_ta_panels_load_async<PANELS>(stages[stage].x, in.k, first);
     };
     row_max[0] = row_max[1] = gm_bits_f32(0xff800000u);
     for (gm_u32 first = begin, stage = 0; first < end; first += GM_AT_TILE, stage ^= STAGES - 1) {
         if constexpr (GM_TA_STREAMED<PANELS>)
-            gm_ta_wide_dots<PANELS>(s, in.q, in.block, in.k, first, stages[0].x, true);
+            gm_ta_wide_dot_products<PANELS>(s, in.q, in.block, in.k, first, stages[0].x, true);
         else
             gm_ta_pipeline_advance<STAGES>(first, begin, end, stage, fetch);
-        const gm_u32 mask = gm_ta_keys_seen(in.sight, first);
+        const gm_u32 mask = gm_ta_visible_keys_mask(in.sight, first);
         if (!gm_any(mask != 0))
             continue;
         gm_ta_scores<PANELS>(s, queries, stages[stage].x, in.scale);
@@ -147,27 +147,28 @@ static __device__ __forceinline__ void gm_ta_values_pass(
     gm_ta_lanes lanes = {}, blocks = {};
     auto fetch = [&](gm_u32 stage, gm_u32 first) {
         if constexpr (!streamed)
-            gm_ta_fetch_all<PANELS>(stages[stage].x, in.k, first);
-        gm_ta_fetch_all<OUT_PANELS>(streamed ? stages[stage].x : stages[stage].y, in.v, first,
-                                    panel);
+            gm_ta_panels_load_async<PANELS>(stages[stage].x, in.k, first);
+        gm_ta_panels_load_async<OUT_PANELS>(streamed ? stages[stage].x : stages[stage].y, in.v,
+                                            first, panel);
     };
     for (gm_u32 first = begin, stage = 0; first < end; first += GM_AT_TILE, stage ^= STAGES - 1) {
         if constexpr (streamed)
-            gm_ta_wide_dots<PANELS>(s, in.q, in.block, in.k, first, stages[0].x, true);
+            gm_ta_wide_dot_products<PANELS>(s, in.q, in.block, in.k, first, stages[0].x, true);
         gm_ta_pipeline_advance<STAGES>(first, begin, end, stage, fetch);
         if (first % GM_DOT_SEGMENT == 0)
-            gm_ta_segment_end<OUT_PANELS>(total, acc);
+            gm_ta_accumulators_flush<OUT_PANELS>(total, acc);
         if (first > begin && first % GM_SUM_BLOCK == 0)
-            gm_ta_block_end(blocks, lanes, first / GM_SUM_BLOCK - 1);
-        const gm_u32 mask = gm_ta_keys_seen(in.sight, first);
+            gm_ta_block_total_add(blocks, lanes, first / GM_SUM_BLOCK - 1);
+        const gm_u32 mask = gm_ta_visible_keys_mask(in.sight, first);
         if (!gm_any(mask != 0))
             continue;
         gm_ta_scores<PANELS>(s, queries, stages[stage].x, in.scale);
         gm_ta_scores_exp(s, lanes, row_max, mask);
-        gm_ta_product<OUT_PANELS>(acc, s, streamed ? stages[stage].x[0] : stages[stage].y[0], mask);
+        gm_ta_weighted_sum_add<OUT_PANELS>(
+            acc, s, streamed ? stages[stage].x[0] : stages[stage].y[0], mask);
     }
-    gm_ta_segment_end<OUT_PANELS>(total, acc);
-    gm_ta_block_end(blocks, lanes, (end - 1) / GM_SUM_BLOCK);
+    gm_ta_accumulators_flush<OUT_PANELS>(total, acc);
+    gm_ta_block_total_add(blocks, lanes, (end - 1) / GM_SUM_BLOCK);
     sum[0] = gm_f32_canonical(gm_ta_partial_sums_reduce(blocks.x[0]));
     sum[1] = gm_f32_canonical(gm_ta_partial_sums_reduce(blocks.x[1]));
 }
@@ -181,12 +182,12 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
                                                      float *o, gm_u32 *copy, gm_u64 grid_y)
 {
     enum { OUT_PANELS = GM_TA_MADE<PANELS> };
-    gm_ta_pair<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_pair<PANELS>>();
+    gm_ta_pair<PANELS> *stages = gm_ta_shared_stages<PANELS, gm_ta_pair<PANELS>>();
     const gm_ta_plane p = gm_ta_plane_of(grid_y / gm_ta_blocks_per_head<PANELS>(x.dims), x);
     const gm_u32 panel = grid_y % gm_ta_blocks_per_head<PANELS>(x.dims) * OUT_PANELS;
-    const gm_ta_keys in = {gm_ta_operand(x.q, x, p.batch, x.heads, p.head),
-                           gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head),
-                           gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head),
+    const gm_ta_keys in = {gm_ta_operand_head(x.q, x, p.batch, x.heads, p.head),
+                           gm_ta_operand_head(x.k, x, p.batch, x.kv_heads, p.kv_head),
+                           gm_ta_operand_head(x.v, x, p.batch, x.kv_heads, p.kv_head),
                            gm_ta_visible_keys(x, p),
                            p.first,
                            x.scale};

@@ -77,25 +77,25 @@ template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *dq, gm_u64 grid_y)
 {
     enum { STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS> };
-    gm_ta_pair<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_pair<PANELS>>();
+    gm_ta_pair<PANELS> *stages = gm_ta_shared_stages<PANELS, gm_ta_pair<PANELS>>();
     const gm_ta_plane p = gm_ta_plane_of(grid_y / gm_ta_blocks_per_head<PANELS>(x.dims), x);
     constexpr bool streamed = GM_TA_STREAMED<PANELS>;
     const gm_u32 panel = grid_y % gm_ta_blocks_per_head<PANELS>(x.dims) * OUT_PANELS;
-    const gm_ta_head<const gm_half> q = gm_ta_operand(x.q, x, p.batch, x.heads, p.head);
-    const gm_ta_head<const gm_half> k = gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head);
-    const gm_ta_head<const gm_half> v = gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head);
-    const gm_ta_head<const gm_half> d_o = gm_ta_operand(x.d_o, x, p.batch, x.heads, p.head);
-    const gm_ta_head<float> y = gm_ta_result(dq, x, p);
+    const gm_ta_head<const gm_half> q = gm_ta_operand_head(x.q, x, p.batch, x.heads, p.head);
+    const gm_ta_head<const gm_half> k = gm_ta_operand_head(x.k, x, p.batch, x.kv_heads, p.kv_head);
+    const gm_ta_head<const gm_half> v = gm_ta_operand_head(x.v, x, p.batch, x.kv_heads, p.kv_head);
+    const gm_ta_head<const gm_half> d_o = gm_ta_operand_head(x.d_o, x, p.batch, x.heads, p.head);
+    const gm_ta_head<float> y = gm_ta_output_head(dq, x, p);
     const gm_ta_sight sight = gm_ta_visible_keys(x, p);
     const gm_u32 begin = sight.begin, end = sight.end;
     gm_u32 queries[PANELS][GM_AT_STEPS][4], d_outs[PANELS][GM_AT_STEPS][4];
     float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4], acc[OUT_PANELS * GM_AT_COLUMNS][4] = {},
                                                                       stats[2][3];
     auto fetch = [&](gm_u32 stage, gm_u32 first) {
-        gm_ta_fetch_all<streamed ? (gm_u32)OUT_PANELS : PANELS>(stages[stage].x, k, first,
-                                                                streamed ? panel : 0);
+        gm_ta_panels_load_async<streamed ? (gm_u32)OUT_PANELS : PANELS>(stages[stage].x, k, first,
+                                                                        streamed ? panel : 0);
         if constexpr (PANELS < GM_TA_WIDE)
-            gm_ta_fetch_all<PANELS>(stages[stage].y, v, first);
+            gm_ta_panels_load_async<PANELS>(stages[stage].y, v, first);
     };
     gm_ta_fragments_load<PANELS>(queries, q, p.first);
     if constexpr (PANELS < GM_TA_WIDE)
@@ -107,21 +107,21 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
         stats[half][0] = x.m[at], stats[half][1] = x.l[at], stats[half][2] = x.dots[at];
     }
     for (gm_u32 first = begin, stage = 0; first < end; first += GM_AT_TILE, stage ^= STAGES - 1) {
-        const gm_u32 mask = gm_ta_keys_seen(sight, first);
+        const gm_u32 mask = gm_ta_visible_keys_mask(sight, first);
         const bool wanted = gm_any(mask != 0);
         if (first > begin && first % GM_DOT_SEGMENT == 0)
             gm_ta_segment_store<OUT_PANELS>(y, panel, gm_late(p.first), acc,
                                             gm_ta_is_one_segment(begin, first));
         if constexpr (PANELS >= GM_TA_WIDE)
-            gm_ta_wide_dots<PANELS>(dp, d_o, p.first, v, first, stages[0].x, wanted);
+            gm_ta_wide_dot_products<PANELS>(dp, d_o, p.first, v, first, stages[0].x, wanted);
         if constexpr (streamed)
-            gm_ta_wide_dots<PANELS>(s, q, p.first, k, first, stages[0].x, wanted);
+            gm_ta_wide_dot_products<PANELS>(s, q, p.first, k, first, stages[0].x, wanted);
         gm_ta_pipeline_advance<STAGES>(first, begin, end, stage, fetch);
         if (!wanted)
             continue;
         gm_ta_scores<PANELS>(s, queries, stages[stage].x, x.scale);
         if constexpr (PANELS < GM_TA_WIDE)
-            gm_ta_dots<PANELS>(dp, d_outs, stages[stage].y);
+            gm_ta_dot_products<PANELS>(dp, d_outs, stages[stage].y);
         GM_UNROLL
         for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
             float &ds = dp[i / 4][i % 4];
@@ -129,7 +129,7 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
             ds = gm_ta_score_grad(s[i / 4][i % 4], ds, row[0], row[1], row[2], x.scale).ds;
             ds = gm_ta_bit_is_set(mask, i) ? ds : 0.0f;
         }
-        gm_ta_product<OUT_PANELS>(acc, dp, stages[stage].x[streamed ? 0 : panel], mask);
+        gm_ta_weighted_sum_add<OUT_PANELS>(acc, dp, stages[stage].x[streamed ? 0 : panel], mask);
     }
     gm_ta_segment_store<OUT_PANELS>(y, panel, gm_late(p.first), acc,
                                     gm_ta_is_one_segment(begin, end));
@@ -180,9 +180,9 @@ static __device__ __forceinline__ void gm_ta_stats_fetch(gm_ta_queries<PANELS> &
 
 /* Returns the thread's mask for the tile of queries that begins at `first`, where the thread
    block's keys begin at `key_first`. Bit i is set if the score [i / 4][i % 4] is visible. */
-static __device__ __forceinline__ gm_u32 gm_ta_queries_seen(const gm_ta_args &x,
-                                                            const gm_u32 *begins, gm_u32 key_first,
-                                                            gm_u32 first)
+static __device__ __forceinline__ gm_u32 gm_ta_visible_queries_mask(const gm_ta_args &x,
+                                                                    const gm_u32 *begins,
+                                                                    gm_u32 key_first, gm_u32 first)
 {
     if (x.causal != GM_TA_FIRST && first + GM_AT_TILE <= x.t_count &&
         (!x.causal || key_first + gm_at_row(2) <= first))
@@ -224,10 +224,10 @@ static __device__ __forceinline__ void gm_ta_grad_kv(const gm_ta_args &x, const 
     enum { STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS> };
     constexpr bool wide = PANELS >= GM_TA_WIDE, streamed = GM_TA_STREAMED<PANELS>;
     const gm_ta_plane p = gm_ta_plane_of(plane, x);
-    const gm_ta_head<const gm_half> q = gm_ta_operand(x.q, x, p.batch, x.heads, p.head);
-    const gm_ta_head<const gm_half> d_o = gm_ta_operand(x.d_o, x, p.batch, x.heads, p.head);
-    const gm_ta_head<const gm_half> k = gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head);
-    const gm_ta_head<const gm_half> v = gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head);
+    const gm_ta_head<const gm_half> q = gm_ta_operand_head(x.q, x, p.batch, x.heads, p.head);
+    const gm_ta_head<const gm_half> d_o = gm_ta_operand_head(x.d_o, x, p.batch, x.heads, p.head);
+    const gm_ta_head<const gm_half> k = gm_ta_operand_head(x.k, x, p.batch, x.kv_heads, p.kv_head);
+    const gm_ta_head<const gm_half> v = gm_ta_operand_head(x.v, x, p.batch, x.kv_heads, p.kv_head);
     const gm_u32 blocks = (x.t_count + GM_AT_ROWS - 1) / GM_AT_ROWS;
     const gm_u32 begin = x.causal ? p.first : 0;
     const gm_u32 end = x.causal == GM_TA_FIRST ? ends[p.batch * blocks + blockIdx.x] : x.t_count;
@@ -236,23 +236,23 @@ static __device__ __forceinline__ void gm_ta_grad_kv(const gm_ta_args &x, const 
     float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4];
     auto fetch = [&](gm_u32 stage, gm_u32 first) {
         if constexpr (streamed)
-            gm_ta_fetch_all<OUT_PANELS>(stages[stage].tiles.x, DK ? q : d_o, first, panel);
+            gm_ta_panels_load_async<OUT_PANELS>(stages[stage].tiles.x, DK ? q : d_o, first, panel);
         else
-            gm_ta_fetch_all<PANELS>(stages[stage].tiles.x, q, first);
+            gm_ta_panels_load_async<PANELS>(stages[stage].tiles.x, q, first);
         if constexpr (DK && !wide)
-            gm_ta_fetch_all<PANELS>(stages[stage].tiles.y, d_o, first);
+            gm_ta_panels_load_async<PANELS>(stages[stage].tiles.y, d_o, first);
         else if constexpr (DV && !streamed)
-            gm_ta_fetch_all<OUT_PANELS>(stages[stage].tiles.y, d_o, first, panel);
+            gm_ta_panels_load_async<OUT_PANELS>(stages[stage].tiles.y, d_o, first, panel);
         gm_ta_stats_fetch(stages[stage], x, p, first);
     };
     auto close = [&](gm_u32 at) {
         const bool is_first = gm_ta_is_one_segment(begin, at);
         if (DK)
-            gm_ta_segment_store<OUT_PANELS>(gm_ta_result(dk, x, p), panel, gm_late(p.first), acc_k,
-                                            is_first);
+            gm_ta_segment_store<OUT_PANELS>(gm_ta_output_head(dk, x, p), panel, gm_late(p.first),
+                                            acc_k, is_first);
         if (DV)
-            gm_ta_segment_store<OUT_PANELS>(gm_ta_result(dv, x, p), panel, gm_late(p.first), acc_v,
-                                            is_first);
+            gm_ta_segment_store<OUT_PANELS>(gm_ta_output_head(dv, x, p), panel, gm_late(p.first),
+                                            acc_v, is_first);
     };
     gm_at_zero(dp);
     gm_ta_fragments_load<PANELS>(keys, k, p.first);
@@ -262,22 +262,23 @@ static __device__ __forceinline__ void gm_ta_grad_kv(const gm_ta_args &x, const 
         if (first > begin && first % GM_DOT_SEGMENT == 0)
             close(first);
         if constexpr (DK && wide)
-            gm_ta_wide_dots<PANELS>(dp, v, p.first, d_o, first, stages[0].tiles.x, true);
+            gm_ta_wide_dot_products<PANELS>(dp, v, p.first, d_o, first, stages[0].tiles.x, true);
         if constexpr (streamed)
-            gm_ta_wide_dots<PANELS>(s, k, p.first, q, first, stages[0].tiles.x, true);
+            gm_ta_wide_dot_products<PANELS>(s, k, p.first, q, first, stages[0].tiles.x, true);
         gm_ta_pipeline_advance<STAGES>(first, begin, end, stage, fetch);
         const gm_ta_queries<PANELS> &at = stages[stage];
-        const gm_u32 mask = gm_ta_queries_seen(x, at.begins, p.first, first);
+        const gm_u32 mask = gm_ta_visible_queries_mask(x, at.begins, p.first, first);
         if (!gm_any(mask != 0))
             continue;
         gm_ta_scores<PANELS>(s, keys, at.tiles.x, x.scale);
         if constexpr (DK && !wide)
-            gm_ta_dots<PANELS>(dp, values, at.tiles.y);
+            gm_ta_dot_products<PANELS>(dp, values, at.tiles.y);
         gm_ta_score_grads(s, dp, at.known, mask, x.scale);
         if (DV)
-            gm_ta_product<OUT_PANELS>(acc_v, s, streamed ? at.tiles.x[0] : at.tiles.y[0], mask);
+            gm_ta_weighted_sum_add<OUT_PANELS>(acc_v, s, streamed ? at.tiles.x[0] : at.tiles.y[0],
+                                               mask);
         if (DK)
-            gm_ta_product<OUT_PANELS>(acc_k, dp, at.tiles.x[streamed ? 0 : panel], mask);
+            gm_ta_weighted_sum_add<OUT_PANELS>(acc_k, dp, at.tiles.x[streamed ? 0 : panel], mask);
     }
     close(end);
 }
@@ -289,7 +290,7 @@ template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_grad_kv_split(const gm_ta_args &x, const gm_u32 *ends,
                                                            float *dk, float *dv, gm_u64 grid_y)
 {
-    gm_ta_queries<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_queries<PANELS>>();
+    gm_ta_queries<PANELS> *stages = gm_ta_shared_stages<PANELS, gm_ta_queries<PANELS>>();
     const gm_u64 plane = grid_y / 2 / gm_ta_blocks_per_head<PANELS>(x.dims);
     const gm_u32 panel = grid_y / 2 % gm_ta_blocks_per_head<PANELS>(x.dims) * GM_TA_MADE<PANELS>;
     if (grid_y % 2 != 0)
@@ -334,8 +335,8 @@ GM_TA_GRADIENT(tensor_attention_grad_q_512, float *dq)
 /* Computes dk and dv together, for heads of one panel. The grid is (sets of 128 keys, B * H). */
 GM_TA_GRADIENT(tensor_attention_grad_kv, const gm_u32 *ends, float *dk, float *dv)
 {
-    gm_ta_grad_kv<1, true, true>(GM_TA_GIVEN, ends, dk, dv, gm_ta_stages<1, gm_ta_queries<1>>(),
-                                 GM_GROUP(1), 0);
+    gm_ta_grad_kv<1, true, true>(GM_TA_GIVEN, ends, dk, dv,
+                                 gm_ta_shared_stages<1, gm_ta_queries<1>>(), GM_GROUP(1), 0);
 }
 
 GM_TA_GRADIENT(tensor_attention_grad_kv_128, const gm_u32 *ends, float *dk, float *dv)

@@ -95,9 +95,9 @@ static __device__ __forceinline__ void gm_ta_mma_masked(float c[4], const gm_u32
 /* Computes c (16, 64 * OUT_PANELS) += weights (16, 64) . tiles, as in P . V, with one tile for each
    panel. The weights are rounded to bf16 here, and must be +0 where they are masked. */
 template <gm_u32 OUT_PANELS>
-static __device__ __forceinline__ void gm_ta_product(float c[OUT_PANELS * GM_AT_COLUMNS][4],
-                                                     const float weights[GM_AT_COLUMNS][4],
-                                                     const gm_u32 *tiles, gm_u32 mask)
+static __device__ __forceinline__ void gm_ta_weighted_sum_add(
+    float c[OUT_PANELS * GM_AT_COLUMNS][4], const float weights[GM_AT_COLUMNS][4],
+    const gm_u32 *tiles, gm_u32 mask)
 {
     gm_u32 a[GM_AT_STEPS][4];
     gm_at_result_left(a, weights);
@@ -126,8 +126,8 @@ static __device__ __forceinline__ void gm_ta_product(float c[OUT_PANELS * GM_AT_
 
 /* Ends a segment of 1,024 positions: adds the accumulators to the totals, and clears them. */
 template <gm_u32 OUT_PANELS>
-static __device__ __forceinline__ void gm_ta_segment_end(float total[OUT_PANELS * GM_AT_COLUMNS][4],
-                                                         float acc[OUT_PANELS * GM_AT_COLUMNS][4])
+static __device__ __forceinline__ void gm_ta_accumulators_flush(
+    float total[OUT_PANELS * GM_AT_COLUMNS][4], float acc[OUT_PANELS * GM_AT_COLUMNS][4])
 {
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * OUT_PANELS * GM_AT_COLUMNS; i++) {
@@ -177,18 +177,17 @@ static __device__ __forceinline__ gm_ta_plane gm_ta_plane_of(gm_u64 plane, const
 }
 
 /* Returns one head of a padded bf16 operand that has `heads` heads. */
-static __device__ __forceinline__ gm_ta_head<const gm_half> gm_ta_operand(const gm_half *x,
-                                                                          const gm_ta_args &args,
-                                                                          gm_u64 batch,
-                                                                          gm_u32 heads, gm_u64 head)
+static __device__ __forceinline__ gm_ta_head<const gm_half> gm_ta_operand_head(
+    const gm_half *x, const gm_ta_args &args, gm_u64 batch, gm_u32 heads, gm_u64 head)
 {
     const gm_u64 step = (heads * args.dims + 31) / 32 * 32;
     return {x + batch * args.t_count * step + head * args.dims, step, args.t_count, args.dims};
 }
 
 /* Returns the plane's head of an unpadded f32 output (B, T, H * dims). */
-static __device__ __forceinline__ gm_ta_head<float> gm_ta_result(float *y, const gm_ta_args &args,
-                                                                 const gm_ta_plane &p)
+static __device__ __forceinline__ gm_ta_head<float> gm_ta_output_head(float *y,
+                                                                      const gm_ta_args &args,
+                                                                      const gm_ta_plane &p)
 {
     const gm_u64 step = args.heads * args.dims;
     return {y + p.batch * args.t_count * step + p.head * args.dims, step, args.t_count, args.dims};
@@ -256,22 +255,23 @@ static __device__ __forceinline__ gm_ta_sight gm_ta_visible_keys(const gm_ta_arg
 
 /* Returns whether one of the thread's queries sees a key. The unsigned difference wraps around
    below the range, so one comparison tests both ends. */
-static __device__ __forceinline__ bool gm_ta_sees(const gm_ta_sight &s, gm_u32 half, gm_u32 key)
+static __device__ __forceinline__ bool gm_ta_is_key_visible(const gm_ta_sight &s, gm_u32 half,
+                                                            gm_u32 key)
 {
     return key - s.begins[half] < s.counts[half];
 }
 
 /* Returns the thread's mask for the tile of keys that begins at `first`. */
-static __device__ __forceinline__ gm_u32 gm_ta_keys_seen(const gm_ta_sight &s, gm_u32 first)
+static __device__ __forceinline__ gm_u32 gm_ta_visible_keys_mask(const gm_ta_sight &s, gm_u32 first)
 {
     const gm_u32 last = first + GM_AT_TILE - 1;
-    if (gm_ta_sees(s, 0, first) && gm_ta_sees(s, 0, last) && gm_ta_sees(s, 1, first) &&
-        gm_ta_sees(s, 1, last))
+    if (gm_ta_is_key_visible(s, 0, first) && gm_ta_is_key_visible(s, 0, last) &&
+        gm_ta_is_key_visible(s, 1, first) && gm_ta_is_key_visible(s, 1, last))
         return ~0u;
     gm_u32 mask = 0;
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++)
-        mask |= (gm_u32)gm_ta_sees(s, i % 4 / 2, first + gm_at_column(i / 4, i % 4)) << i;
+        mask |= (gm_u32)gm_ta_is_key_visible(s, i % 4 / 2, first + gm_at_column(i / 4, i % 4)) << i;
     return mask;
 }
 
@@ -280,8 +280,9 @@ static __device__ __forceinline__ gm_u32 gm_ta_keys_seen(const gm_ta_sight &s, g
 /* Starts a cp.async of one panel of the 64 rows from `first` on, with zeros outside the head.
    gm_late makes the compiler recompute the addresses each time, as no registers are left for
    them. */
-static __device__ __forceinline__ void gm_ta_fetch(gm_u32 *tile, const gm_ta_head<const gm_half> &x,
-                                                   gm_u32 panel, gm_u32 first)
+static __device__ __forceinline__ void gm_ta_panel_load_async(gm_u32 *tile,
+                                                              const gm_ta_head<const gm_half> &x,
+                                                              gm_u32 panel, gm_u32 first)
 {
     GM_UNROLL
     for (gm_u32 pass = 0; pass < GM_AT_TILE * 8 / GM_AT_ITEMS; pass++) {
@@ -295,13 +296,13 @@ static __device__ __forceinline__ void gm_ta_fetch(gm_u32 *tile, const gm_ta_hea
 
 /* Starts to load PANELS consecutive panels, each into its own tile. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_fetch_all(gm_u32 (*tiles)[GM_AT_TILE_WORDS],
-                                                       const gm_ta_head<const gm_half> &x,
-                                                       gm_u32 first, gm_u32 panel_first = 0)
+static __device__ __forceinline__ void gm_ta_panels_load_async(gm_u32 (*tiles)[GM_AT_TILE_WORDS],
+                                                               const gm_ta_head<const gm_half> &x,
+                                                               gm_u32 first, gm_u32 panel_first = 0)
 {
     GM_UNROLL
     for (gm_u32 panel = 0; panel < PANELS; panel++)
-        gm_ta_fetch(tiles[panel], x, panel_first + panel, first);
+        gm_ta_panel_load_async(tiles[panel], x, panel_first + panel, first);
 }
 
 /* A pipeline stage holds the tiles of two operands, such as keys in x and values in y, and shared
@@ -315,7 +316,7 @@ template <gm_u32 PANELS> struct gm_ta_pair {
 
 /* Returns the stages in shared memory. Those of two panels exceed the static limit of 48 KiB, and
    use dynamic shared memory. */
-template <gm_u32 PANELS, class STAGE> static __device__ __forceinline__ STAGE *gm_ta_stages()
+template <gm_u32 PANELS, class STAGE> static __device__ __forceinline__ STAGE *gm_ta_shared_stages()
 {
     enum { STAGES = gm_ta_pair<PANELS>::STAGES };
     if constexpr (PANELS == 2) {
@@ -378,9 +379,9 @@ static __device__ __forceinline__ void gm_ta_pipeline_advance(gm_u32 first, gm_u
 /* Computes c = a . tiles^T over all of the head's dimensions, which are few enough for a single
    accumulation. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_dots(float c[GM_AT_COLUMNS][4],
-                                                  const gm_u32 a[PANELS][GM_AT_STEPS][4],
-                                                  const gm_u32 (*tiles)[GM_AT_TILE_WORDS])
+static __device__ __forceinline__ void gm_ta_dot_products(float c[GM_AT_COLUMNS][4],
+                                                          const gm_u32 a[PANELS][GM_AT_STEPS][4],
+                                                          const gm_u32 (*tiles)[GM_AT_TILE_WORDS])
 {
     gm_at_zero(c);
     GM_UNROLL
@@ -394,7 +395,7 @@ static __device__ __forceinline__ void gm_ta_dots(float c[GM_AT_COLUMNS][4],
    gm_ta_pipeline_advance. All threads must call it, and a warp for which c is not `wanted` only
    helps to load. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_wide_dots(
+static __device__ __forceinline__ void gm_ta_wide_dot_products(
     float c[GM_AT_COLUMNS][4], const gm_ta_head<const gm_half> &left, gm_u32 own_first,
     const gm_ta_head<const gm_half> &right, gm_u32 first, gm_u32 (*tiles)[GM_AT_TILE_WORDS],
     bool wanted)
@@ -404,7 +405,7 @@ static __device__ __forceinline__ void gm_ta_wide_dots(
     {
         /* All warps must have finished reading the tiles' previous contents. */
         __syncthreads();
-        gm_ta_fetch_all<GM_TA_WIDE>(tiles, right, first, done);
+        gm_ta_panels_load_async<GM_TA_WIDE>(tiles, right, first, done);
         gm_at_arrived();
         _Pragma("unroll 1") for (gm_u32 panel = 0; wanted && panel < GM_TA_WIDE; panel++)
         {
@@ -416,7 +417,8 @@ static __device__ __forceinline__ void gm_ta_wide_dots(
 }
 
 /* Computes the scores s = (a . tiles^T) * scale. For a streamed head, s must already hold the
-   products from gm_ta_wide_dots. Folding the scale into an operand would round differently. */
+   products from gm_ta_wide_dot_products. Folding the scale into an operand would round differently.
+ */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_scores(float s[GM_AT_COLUMNS][4],
                                                     const gm_u32 a[PANELS][GM_AT_STEPS][4],
@@ -424,7 +426,7 @@ static __device__ __forceinline__ void gm_ta_scores(float s[GM_AT_COLUMNS][4],
                                                     float scale)
 {
     if constexpr (!GM_TA_STREAMED<PANELS>)
-        gm_ta_dots<PANELS>(s, a, tiles);
+        gm_ta_dot_products<PANELS>(s, a, tiles);
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++)
         s[i / 4][i % 4] *= scale;

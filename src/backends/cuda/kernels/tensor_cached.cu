@@ -61,13 +61,13 @@ GM_FN void gm_kv_fragments_load(gm_u32 b[2 * GM_KV_STEPS], const gm_cached_group
 
 /* Returns the row of the thread's accumulator i within the tile: a key for the scores, and a
    dimension for the values. */
-GM_FN gm_u32 gm_kv_row(gm_u32 i)
+GM_FN gm_u32 gm_kv_accumulator_row(gm_u32 i)
 {
     return threadIdx.x / 32 * 16 + threadIdx.x % 32 / 4 + i / 2 * 8;
 }
 
 /* Returns the head of the thread's accumulator i within the group. */
-GM_FN gm_u32 gm_kv_head(gm_u32 i)
+GM_FN gm_u32 gm_kv_accumulator_head(gm_u32 i)
 {
     return threadIdx.x % 4 * 2 + i % 2;
 }
@@ -104,9 +104,10 @@ void gm_k_tensor_cached_scores(const float *q, float *scores, GM_CACHED_SHAPE,
     }
     GM_UNROLL
     for (gm_u32 i = 0; i < 4; i++) {
-        const gm_u32 key = first + gm_kv_row(i);
-        if (gm_kv_head(i) < group.head_count && gm_cached_attends_to(&group, key, 1))
-            scores[(group.query + gm_kv_head(i)) * keys + key] = (0.0f + acc[i]) * scale;
+        const gm_u32 key = first + gm_kv_accumulator_row(i);
+        if (gm_kv_accumulator_head(i) < group.head_count && gm_cached_attends_to(&group, key, 1))
+            scores[(group.query + gm_kv_accumulator_head(i)) * keys + key] =
+                (0.0f + acc[i]) * scale;
     }
 }
 
@@ -150,9 +151,10 @@ void gm_k_tensor_cached_values(const float *weights, const float *sums, float *o
     }
     GM_UNROLL
     for (gm_u32 i = 0; i < 4; i++) {
-        const gm_u64 query = group.query + gm_kv_head(i);
-        if (gm_kv_head(i) < group.head_count && dim + gm_kv_row(i) < head_dim)
-            o[query * head_dim + dim + gm_kv_row(i)] =
+        const gm_u64 query = group.query + gm_kv_accumulator_head(i);
+        if (gm_kv_accumulator_head(i) < group.head_count &&
+            dim + gm_kv_accumulator_row(i) < head_dim)
+            o[query * head_dim + dim + gm_kv_accumulator_row(i)] =
                 gm_cached_normalize(&group, total[i] + acc[i], sums[query]);
     }
 }

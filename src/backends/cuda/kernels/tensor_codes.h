@@ -30,7 +30,7 @@ static __device__ __forceinline__ void gm_ti_block_quantize(gm_u32 *y, gm_u64 ro
     GM_UNROLL
     for (gm_u32 j = 0; j < COUNT; j++)
         v[j] = gm_int8_sign_flip(v[j], first + j);
-    gm_int8_transform(v, COUNT, 1);
+    gm_int8_hadamard(v, COUNT, 1);
     GM_UNROLL
     for (gm_u32 distance = 1; distance < LANES; distance *= 2) {
         GM_UNROLL

@@ -79,7 +79,8 @@ GM_GROUP_KERNEL(128) void gm_k_tensor_experts(const float *a, GM_EX_PARAMS GM_GR
         gm_u32 *to_left = stages[term / 32 % 2][0], *to_right = stages[term / 32 % 2][1];
         GM_UNROLL
         for (gm_u32 which = 0; which < 2; which++) {
-            const struct gm_ex_piece p = gm_ex_piece(which, 0), q = gm_ex_piece(which, 1);
+            const struct gm_ex_piece p = gm_ex_piece_position(which, 0),
+                                     q = gm_ex_piece_position(which, 1);
             const gm_u32 plain_at = gm_te_stage_offset(p.line, p.term / 8);
             const gm_u32 trans_at = gm_te_transposed_offset<32>(q.term, q.line / 8);
             *reinterpret_cast<gm_half8 *>(to_left + plain_at) = left[which];

@@ -29,13 +29,13 @@
    and below, gm_late makes the compiler recompute addresses instead of holding registers for them
    throughout the main loop. */
 template <gm_u32 WARP_TILE>
-static __device__ __forceinline__ void gm_ti_fetch(gm_u32 *stage, const gm_te_operand &x,
-                                                   gm_u32 block)
+static __device__ __forceinline__ void gm_ti_tile_load_async(gm_u32 *stage, const gm_te_operand &x,
+                                                             gm_u32 block)
 {
     const gm_u32 thread_row = gm_late(threadIdx.x / 8), vector = threadIdx.x % 8;
     /* Turing lacks cp.async and copies through registers, so full unrolling would spill. */
     _Pragma("unroll 2") for (gm_u32 row = 0; row < 2 * WARP_TILE; row += 16)
-        gm_copy_16(stage + gm_codes_at(thread_row + row, vector),
+        gm_copy_16(stage + gm_codes_swizzled_offset(thread_row + row, vector),
                    gm_te_row(x, thread_row + row) + block * GM_INT8_WORDS + 4 * vector, true);
 }
 
@@ -70,7 +70,7 @@ static __device__ __forceinline__ void gm_ti_block_accumulate(
     gm_copies_await();
     __syncthreads();
     if (more)
-        gm_ti_fetch<WARP_TILE>(stages.a[(block + 1) % 2], a, block + 1);
+        gm_ti_tile_load_async<WARP_TILE>(stages.a[(block + 1) % 2], a, block + 1);
     GM_UNROLL
     for (gm_u32 part = 0; part < WARP_TILE / 32; part++) {
         gm_ti_columns columns;
@@ -78,7 +78,7 @@ static __device__ __forceinline__ void gm_ti_block_accumulate(
         /* Once every warp has read its last columns, the buffer of b is free. */
         if (more && part + 1 == WARP_TILE / 32) {
             __syncthreads();
-            gm_ti_fetch<WARP_TILE>(stages.b, b, block + 1);
+            gm_ti_tile_load_async<WARP_TILE>(stages.b, b, block + 1);
         }
         GM_UNROLL
         for (gm_u32 i = 0; i < WARP_TILE / 16; i++)
@@ -106,8 +106,8 @@ template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_ti_matmul(
                              words};
     float acc[WARP_TILE / 16][WARP_TILE / 8][4] = {};
     (void)gm_row_first;
-    gm_ti_fetch<WARP_TILE>(stages.a[0], left, 0);
-    gm_ti_fetch<WARP_TILE>(stages.b, right, 0);
+    gm_ti_tile_load_async<WARP_TILE>(stages.a[0], left, 0);
+    gm_ti_tile_load_async<WARP_TILE>(stages.b, right, 0);
     for (gm_u32 block = 0; block < blocks; block++) {
         if (block > 0 && block % GM_DOT_SEGMENT == 0)
             gm_te_segment_end<WARP_TILE>(

@@ -28,7 +28,7 @@ struct gm_tm_place {
 };
 
 /* Assigns threads to elements in row-major order, including the bf16 operand's padding. */
-static __device__ __forceinline__ gm_tm_place gm_tm_place_of(gm_u32 cols)
+static __device__ __forceinline__ gm_tm_place gm_tm_thread_position(gm_u32 cols)
 {
     const gm_u64 vector = (gm_u64)blockIdx.x * 256 + threadIdx.x;
     const gm_u32 row_vectors = gm_te_row_words(cols) / 2;
@@ -85,8 +85,8 @@ static __device__ __forceinline__ void gm_tm_bf16_write(gm_half4 *row, float v[4
         break
 
 /* Applies one stage to v, or nothing for GM_TM_NONE. All threads take the same branch. */
-static __device__ __forceinline__ void gm_tm_apply(gm_u32 stage, float v[4], const float w[4],
-                                                   float factor)
+static __device__ __forceinline__ void gm_tm_stage_apply(gm_u32 stage, float v[4], const float w[4],
+                                                         float factor)
 {
     switch (stage) {
         GM_TM_CASE(GM_TM_COPY, gm_map_copy(v[j]));
@@ -138,7 +138,8 @@ static __device__ __forceinline__ void gm_tm_rope(float v[4], const gm_tm_place 
 
 /* Loads, computes and stores the thread's four elements, and leaves the results in v. For a row
    past the end, v stays as it was. */
-static __device__ __forceinline__ void gm_tm_run(float v[4], const gm_tm_place &at, GM_TM_CHAIN)
+static __device__ __forceinline__ void gm_tm_op_chain_run(float v[4], const gm_tm_place &at,
+                                                          GM_TM_CHAIN)
 {
     float w[GM_TM_STAGES][4] = {};
     if (at.row >= rows)
@@ -166,7 +167,7 @@ static __device__ __forceinline__ void gm_tm_run(float v[4], const gm_tm_place &
         }
         GM_UNROLL
         for (gm_u32 i = 0; i < GM_TM_STAGES; i++)
-            gm_tm_apply(stages >> GM_TM_STAGE_BITS * i & 0xff, v, w[i], factor);
+            gm_tm_stage_apply(stages >> GM_TM_STAGE_BITS * i & 0xff, v, w[i], factor);
     }
     if (y != nullptr)
         gm_tm_write(y + at.row * y_cols + y_first, v, at);
@@ -180,7 +181,7 @@ void gm_k_tensor_map(GM_TM_CHAIN GM_GROUP_PARAMS)
 {
     float v[4];
     (void)gm_row_first;
-    gm_tm_run(v, gm_tm_place_of(cols), GM_TM_GIVEN);
+    gm_tm_op_chain_run(v, gm_tm_thread_position(cols), GM_TM_GIVEN);
 }
 
 /* Works like gm_k_tensor_map, but writes `operand` in int8. The launch must cover all columns of y,
@@ -188,14 +189,14 @@ void gm_k_tensor_map(GM_TM_CHAIN GM_GROUP_PARAMS)
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_map_codes(GM_TM_CHAIN GM_GROUP_PARAMS)
 {
-    const gm_tm_place at = gm_tm_place_of(cols);
+    const gm_tm_place at = gm_tm_thread_position(cols);
     gm_u32 *codes = reinterpret_cast<gm_u32 *>(operand);
     float v[4];
     (void)gm_row_first;
     if (at.row >= rows)
         return;
     operand = nullptr;
-    gm_tm_run(v, at, GM_TM_GIVEN);
+    gm_tm_op_chain_run(v, at, GM_TM_GIVEN);
     gm_ti_block_quantize<4>(codes, rows, cols, at.row, at.col / GM_INT8_BLOCK, v);
 }
 
@@ -219,7 +220,7 @@ void gm_k_tensor_map_sums(GM_TM_CHAIN, float *part GM_GROUP_PARAMS)
     {
         float(*tile)[32] = tiles[done / 32 % 2];
         float v[4] = {};
-        gm_tm_run(v, {first + done + down, col + across, cols}, GM_TM_GIVEN);
+        gm_tm_op_chain_run(v, {first + done + down, col + across, cols}, GM_TM_GIVEN);
         *reinterpret_cast<gm_f4 *>(&tile[down][across]) = GM_F4(v[0], v[1], v[2], v[3]);
         __syncthreads();
         if (threadIdx.x < 32) {
@@ -270,7 +271,7 @@ template <bool CODES> static __device__ __forceinline__ void gm_tm_run_and_hash(
         _Pragma("unroll 1") for (gm_u32 vector = 0; vector < 4 * GM_CHUNK_BLOCKS; vector++)
         {
             float v[GM_BLOCK_WORDS] = {};
-            gm_tm_run(v, {row + vector / 4, col + vector % 4 * 4, cols}, GM_TM_GIVEN);
+            gm_tm_op_chain_run(v, {row + vector / 4, col + vector % 4 * 4, cols}, GM_TM_GIVEN);
             GM_UNROLL
             for (gm_u32 j = 0; j < GM_BLOCK_WORDS; j++)
                 m[j] = j < 12 ? m[j % 12 + 4] : gm_f32_bits(v[j % 4]);

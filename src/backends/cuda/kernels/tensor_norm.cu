@@ -20,9 +20,9 @@
 /* Writes element(i) for a whole row to y and to a bf16 operand, either of which may be null. The
    operand's row is padded with +0 to a multiple of 32 elements. */
 template <class ELEMENT>
-static __device__ __forceinline__ void gm_tn_write(float *__restrict__ y,
-                                                   gm_half *__restrict__ operand, gm_u64,
-                                                   gm_u64 row, gm_u32 n, const ELEMENT &element)
+static __device__ __forceinline__ void gm_tn_row_write(float *__restrict__ y,
+                                                       gm_half *__restrict__ operand, gm_u64,
+                                                       gm_u64 row, gm_u32 n, const ELEMENT &element)
 {
     const gm_u32 padded = 2 * gm_te_row_words(n);
     for (gm_u32 i = threadIdx.x % 32; i < padded; i += 32) {
@@ -37,9 +37,9 @@ static __device__ __forceinline__ void gm_tn_write(float *__restrict__ y,
 /* Writes element(i) for a whole row to y, which may be null, and to an int8 operand. The warp
    quantizes one block of 128 elements at a time, four in each lane. */
 template <class ELEMENT>
-static __device__ __forceinline__ void gm_tn_write(float *__restrict__ y,
-                                                   gm_u32 *__restrict__ codes, gm_u64 rows,
-                                                   gm_u64 row, gm_u32 n, const ELEMENT &element)
+static __device__ __forceinline__ void gm_tn_row_write(float *__restrict__ y,
+                                                       gm_u32 *__restrict__ codes, gm_u64 rows,
+                                                       gm_u64 row, gm_u32 n, const ELEMENT &element)
 {
     for (gm_u32 block = 0; block * GM_INT8_BLOCK < n; block++) {
         float v[4];
@@ -62,7 +62,8 @@ static __device__ __forceinline__ void gm_tn_write(float *__restrict__ y,
 
 /* Normalizes the warp's row, and saves its mean and reciprocal standard deviation for the backward
    pass. */
-template <class OPERAND> static __device__ __forceinline__ void gm_tn_norm(GM_TN_NORM(OPERAND))
+template <class OPERAND>
+static __device__ __forceinline__ void gm_tn_row_normalize(GM_TN_NORM(OPERAND))
 {
     __shared__ __align__(16) float partials[8 * GM_LANES_PITCH];
     float *lanes = partials + threadIdx.x / 32 * GM_LANES_PITCH;
@@ -78,7 +79,7 @@ template <class OPERAND> static __device__ __forceinline__ void gm_tn_norm(GM_TN
     for (gm_u32 i = lane; i < n; i += 32)
         squares = GM_FMA(x[i] - centre, x[i] - centre, squares);
     const float scale = gm_norm_rstd(GM_DIV(gm_lanes_sum(squares, lanes, lane), (float)n), eps);
-    gm_tn_write(y, operand, rows, row, n, [&](gm_u32 i) {
+    gm_tn_row_write(y, operand, rows, row, n, [&](gm_u32 i) {
         return mean != nullptr ? gm_layernorm_y(x[i], w[i], b[i], centre, scale)
                                : gm_rmsnorm_y(x[i], w[i], scale);
     });
@@ -96,7 +97,7 @@ template <class OPERAND> static __device__ __forceinline__ void gm_tn_norm(GM_TN
 
 /* Computes dx = ((g - mean(g)) - h * mean(g * h)) * rstd for the warp's row, where g = dy * w and h
    is the normalized x. RMSNorm leaves out mean(g). */
-template <class OPERAND> static __device__ __forceinline__ void gm_tn_grad(GM_TN_GRAD(OPERAND))
+template <class OPERAND> static __device__ __forceinline__ void gm_tn_row_grad(GM_TN_GRAD(OPERAND))
 {
     __shared__ __align__(16) float partials[8 * GM_LANES_PITCH];
     float *lanes = partials + threadIdx.x / 32 * GM_LANES_PITCH;
@@ -113,7 +114,7 @@ template <class OPERAND> static __device__ __forceinline__ void gm_tn_grad(GM_TN
     }
     const float mean_g = GM_DIV(gm_lanes_sum(lane_g, lanes, lane), (float)n);
     const float mean_gh = GM_DIV(gm_lanes_sum(lane_gh, lanes, lane), (float)n);
-    gm_tn_write(dx, operand, rows, row, n, [&](gm_u32 i) {
+    gm_tn_row_write(dx, operand, rows, row, n, [&](gm_u32 i) {
         const float v = mean != nullptr
                             ? gm_layernorm_dx(x[i], w[i], centre, scale, dy[i], mean_g, mean_gh)
                             : gm_rmsnorm_dx(x[i], w[i], scale, dy[i], mean_gh);
@@ -124,23 +125,23 @@ template <class OPERAND> static __device__ __forceinline__ void gm_tn_grad(GM_TN
 GM_GROUP_KERNEL(256) void gm_k_tensor_norm(GM_TN_NORM(gm_half) GM_GROUP_PARAMS)
 {
     (void)gm_row_first;
-    gm_tn_norm(x, w, b, mean, rstd, y, operand, rows, n, eps);
+    gm_tn_row_normalize(x, w, b, mean, rstd, y, operand, rows, n, eps);
 }
 
 GM_GROUP_KERNEL(256) void gm_k_tensor_norm_codes(GM_TN_NORM(gm_u32) GM_GROUP_PARAMS)
 {
     (void)gm_row_first;
-    gm_tn_norm(x, w, b, mean, rstd, y, operand, rows, n, eps);
+    gm_tn_row_normalize(x, w, b, mean, rstd, y, operand, rows, n, eps);
 }
 
 GM_GROUP_KERNEL(256) void gm_k_tensor_norm_grad(GM_TN_GRAD(gm_half) GM_GROUP_PARAMS)
 {
     (void)gm_row_first;
-    gm_tn_grad(x, w, mean, rstd, dy, addend, dx, operand, rows, n);
+    gm_tn_row_grad(x, w, mean, rstd, dy, addend, dx, operand, rows, n);
 }
 
 GM_GROUP_KERNEL(256) void gm_k_tensor_norm_grad_codes(GM_TN_GRAD(gm_u32) GM_GROUP_PARAMS)
 {
     (void)gm_row_first;
-    gm_tn_grad(x, w, mean, rstd, dy, addend, dx, operand, rows, n);
+    gm_tn_row_grad(x, w, mean, rstd, dy, addend, dx, operand, rows, n);
 }

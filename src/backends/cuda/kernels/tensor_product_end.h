@@ -44,9 +44,10 @@ enum { GM_TE_CHUNK_PITCH = 8 * GM_BLOCK_WORDS + 4 };
 
 /* Writes the upper (`half` 0) or lower eight rows of the warp's 16 chunks to shared memory. The
    warp's tile begins at (`row`, `col`) of y. */
-static __device__ __forceinline__ void gm_te_chunks_put(gm_u32 *smem, const float sum[4][8][4],
-                                                        const gm_te_out &y, gm_u32 row, gm_u32 col,
-                                                        gm_u32 half)
+static __device__ __forceinline__ void gm_te_chunks_to_shared(gm_u32 *smem,
+                                                              const float sum[4][8][4],
+                                                              const gm_te_out &y, gm_u32 row,
+                                                              gm_u32 col, gm_u32 half)
 {
     const gm_u32 down = threadIdx.x % 32 / 4, across = threadIdx.x % 4 * 2;
     smem += (row / 16 % GM_TE_CHUNKS * GM_TE_CHUNKS + col / 16 % GM_TE_CHUNKS) * GM_TE_CHUNK_PITCH +
@@ -71,8 +72,9 @@ static __device__ __forceinline__ void gm_te_chunks_put(gm_u32 *smem, const floa
 /* Writes the chaining values of the tile's chunks to `hashes`. A chunk's row is one BLAKE3 block.
    Shared memory holds only half of the tile, so there are two rounds. Meanwhile the SM's other
    thread blocks can use the tensor cores. */
-static __device__ __forceinline__ void gm_te_hash(gm_u32 *smem, const float sum[4][8][4],
-                                                  const gm_te_tile &tile, gm_u32 row, gm_u32 col)
+static __device__ __forceinline__ void gm_te_chunks_hash(gm_u32 *smem, const float sum[4][8][4],
+                                                         const gm_te_tile &tile, gm_u32 row,
+                                                         gm_u32 col)
 {
     const gm_te_out &y = tile.out;
     /* Two warps suffice for 64 chunks. A hash of the block index picks the pair, which spreads this
@@ -89,7 +91,7 @@ static __device__ __forceinline__ void gm_te_hash(gm_u32 *smem, const float sum[
     for (gm_u32 half = 0; half < 2; half++) {
         /* The main loop, or the previous round, must have finished reading shared memory. */
         __syncthreads();
-        gm_te_chunks_put(smem, sum, y, row, col, half);
+        gm_te_chunks_to_shared(smem, sum, y, row, col, half);
         __syncthreads();
         _Pragma("unroll 1") for (gm_u32 block = 0; has_chunk && block < 8; block++)
         {
@@ -122,7 +124,7 @@ static __device__ __forceinline__ void gm_te_epilogue(float acc[WARP_TILE / 16][
     if constexpr (2 * WARP_TILE == 16 * GM_TE_CHUNKS) {
         static_assert(GM_TE_CHUNKS * GM_TE_CHUNKS * GM_TE_CHUNK_PITCH * 4 <= SMEM_BYTES);
         if (tile.out.hashes != nullptr)
-            gm_te_hash(smem, acc, tile, row, col);
+            gm_te_chunks_hash(smem, acc, tile, row, col);
     }
     GM_UNROLL
     for (gm_u32 i = 0; i < WARP_TILE / 16; i++)

@@ -126,8 +126,8 @@ struct __align__(8) gm_te_pair
 
 /* Stores two adjacent elements of y, as far as they are in bounds, and after the `last` segment
    their bf16 copy too. `col` is even, so an even n allows one aligned store of 8 bytes. */
-static __device__ __forceinline__ void gm_te_pair_put(const gm_te_out &y, gm_u32 row, gm_u32 col,
-                                                      const float sum[2], bool last)
+static __device__ __forceinline__ void gm_te_pair_store(const gm_te_out &y, gm_u32 row, gm_u32 col,
+                                                        const float sum[2], bool last)
 {
     if (row >= y.m || col >= y.n)
         return;
@@ -194,8 +194,8 @@ static __device__ __forceinline__ void gm_te_store(const gm_te_out &y, gm_u32 ro
         gm_te_strip_add<COUNT>(y, y.addend, row, col, sum, true);
     GM_UNROLL
     for (gm_u32 j = 0; j < COUNT; j++) {
-        gm_te_pair_put(y, row, col + 8 * j, sum[j], last);
-        gm_te_pair_put(y, row + 8, col + 8 * j, sum[j] + 2, last);
+        gm_te_pair_store(y, row, col + 8 * j, sum[j], last);
+        gm_te_pair_store(y, row + 8, col + 8 * j, sum[j] + 2, last);
     }
 }
 

@@ -95,8 +95,9 @@ static __device__ __forceinline__ void gm_ti_columns_read(gm_ti_columns &to, con
         const gm_u32 j = e / 2, half = e % 2;
         to.scales[j][half] =
             gm_bits_f32(gm_lane_value(gm_f32_bits(lane_scale), 8 * j + threadIdx.x % 4 * 2 + half));
-        gm_matrices(to.codes[j] + 4 * half, stage + gm_codes_at(col + 8 * j + threadIdx.x % 8,
-                                                                4 * half + threadIdx.x / 8 % 4));
+        gm_matrices(to.codes[j] + 4 * half,
+                    stage + gm_codes_swizzled_offset(col + 8 * j + threadIdx.x % 8,
+                                                     4 * half + threadIdx.x / 8 % 4));
     }
 }
 
@@ -117,8 +118,8 @@ static __device__ __forceinline__ void gm_ti_block_multiply(float acc[4][4], con
     GM_UNROLL
     for (gm_u32 step = 0; step < 4; step++) {
         gm_u32 a[4];
-        gm_matrices(a,
-                    stage + gm_codes_at(row + threadIdx.x % 16, 2 * step + threadIdx.x / 16 % 2));
+        gm_matrices(a, stage + gm_codes_swizzled_offset(row + threadIdx.x % 16,
+                                                        2 * step + threadIdx.x / 16 % 2));
         GM_UNROLL
         for (gm_u32 j = 0; j < 4; j++)
             gm_mma_int8(sums[j], a, b.codes[j][2 * step], b.codes[j][2 * step + 1]);

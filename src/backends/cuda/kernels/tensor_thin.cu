@@ -18,9 +18,9 @@ enum { GM_TT_SIDE = 128, GM_TT_TERMS = 32, GM_TT_PITCH = GM_TT_SIDE + 5 };
 
 /* Loads up to 32 terms of the tile's 128 rows or columns ("lines") as stage[term][line]. Loads are
    coalesced in either layout. Lines past the edge become +0, and terms past K stay unwritten. */
-static __device__ __forceinline__ void gm_tt_fetch(float stage[GM_TT_TERMS][GM_TT_PITCH],
-                                                   const gm_te_operand &x, gm_u32 k_first,
-                                                   bool transposed)
+static __device__ __forceinline__ void gm_tt_tile_load(float stage[GM_TT_TERMS][GM_TT_PITCH],
+                                                       const gm_te_operand &x, gm_u32 k_first,
+                                                       bool transposed)
 {
     for (gm_u32 i = threadIdx.x; i < GM_TT_TERMS * GM_TT_SIDE; i += GM_TT_SIDE) {
         const gm_u32 term = transposed ? i / GM_TT_SIDE : i % GM_TT_TERMS;
@@ -65,8 +65,8 @@ void gm_k_tensor_thin(GM_TE_PRODUCT)
     (void)segments, (void)first, (void)gm_row_first;
     for (gm_u32 k_first = 0; k_first < words; k_first += GM_TT_TERMS) {
         __syncthreads();
-        gm_tt_fetch(stages[0], tile.left, k_first, false);
-        gm_tt_fetch(stages[1], tile.right, k_first, flags & GM_TE_TURNED_RIGHT);
+        gm_tt_tile_load(stages[0], tile.left, k_first, false);
+        gm_tt_tile_load(stages[1], tile.right, k_first, flags & GM_TE_TURNED_RIGHT);
         __syncthreads();
         _Pragma("unroll 1") for (gm_u32 k = 0; k < GM_TT_TERMS && k_first + k < words; k++)
             gm_tt_outer_product_add(acc, stages[0][k], stages[1][k]);

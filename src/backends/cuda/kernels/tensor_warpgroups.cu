@@ -44,8 +44,8 @@ static __device__ __forceinline__ gm_u64 gm_tw_descriptor(const gm_u32 *rows)
    Operands are padded only to 32 terms, so a row may end within a stage. The rest is then filled
    with zeros, which change no result. */
 template <gm_u32 ROWS>
-static __device__ __forceinline__ void gm_tw_fetch(gm_u32 *stage, const gm_te_operand &x,
-                                                   gm_u32 word)
+static __device__ __forceinline__ void gm_tw_tile_load_async(gm_u32 *stage, const gm_te_operand &x,
+                                                             gm_u32 word)
 {
     const gm_u32 row = threadIdx.x / 8, vector = threadIdx.x % 8;
     const bool valid = word + 4 * vector < x.words;
@@ -87,8 +87,9 @@ void gm_k_tensor_matmul_warpgroups(GM_TE_PRODUCT)
        wait for is constant. */
     auto fetch = [&](gm_u32 word) {
         if (word < tile.end) {
-            gm_tw_fetch<GM_TW_ROWS>(stage_of(word), tile.left, word);
-            gm_tw_fetch<GM_TW_COLS>(stage_of(word) + GM_TW_ROWS * GM_TW_WORDS, tile.right, word);
+            gm_tw_tile_load_async<GM_TW_ROWS>(stage_of(word), tile.left, word);
+            gm_tw_tile_load_async<GM_TW_COLS>(stage_of(word) + GM_TW_ROWS * GM_TW_WORDS, tile.right,
+                                              word);
         }
         gm_copies_close();
     };
@@ -105,10 +106,10 @@ void gm_k_tensor_matmul_warpgroups(GM_TE_PRODUCT)
             /* This copy overwrites the stage of two iterations ago. Both warpgroups waited for that
                stage's wgmma before they reached the barrier above. */
             fetch(word + GM_TW_AHEAD * GM_TW_WORDS);
-            gm_wgmma_await_but<1>(acc);
+            gm_wgmma_groups_wait<1>(acc);
             word += GM_TW_WORDS;
         } while (word < tile.end && word % GM_TE_SEGMENT != 0);
-        gm_wgmma_await_but<0>(acc);
+        gm_wgmma_groups_wait<0>(acc);
         GM_UNROLL
         for (gm_u32 i = 0; i < 4 * GM_TW_EIGHTS; i++)
             total[i / 4][i % 4] += acc[i / 4][i % 4];

@@ -8,7 +8,7 @@
 
    The whole warpgroup calls gm_wgmma_begin, gm_wgmma once or more, and gm_wgmma_commit, which makes
    one group. The instructions accumulate in the order of issue, on which exactness depends. Until
-   gm_wgmma_await_but has completed a group, only wgmma may touch c, and nothing may overwrite the
+   gm_wgmma_groups_wait has completed a group, only wgmma may touch c, and nothing may overwrite the
    group's operands. */
 #ifndef GM_CUDA_WGMMA_H
 #define GM_CUDA_WGMMA_H
@@ -34,7 +34,7 @@ GM_FN void gm_async_proxy_fence()
 }
 
 /* Keeps the compiler from moving any use of c across this point. It emits no instruction. */
-GM_FN void gm_wgmma_pin(float c[24][4])
+GM_FN void gm_wgmma_compiler_fence(float c[24][4])
 {
     GM_UNROLL
     for (gm_u32 i = 0; i < 96; i++)
@@ -45,7 +45,7 @@ GM_FN void gm_wgmma_pin(float c[24][4])
    accumulators before them. */
 GM_FN void gm_wgmma_begin(float c[24][4])
 {
-    gm_wgmma_pin(c);
+    gm_wgmma_compiler_fence(c);
     asm volatile("wgmma.fence.sync.aligned;" : : : "memory");
 }
 
@@ -79,10 +79,10 @@ GM_FN void gm_wgmma_commit()
 }
 
 /* Waits until all groups but the newest PENDING have completed. */
-template <int PENDING> static __device__ __forceinline__ void gm_wgmma_await_but(float c[24][4])
+template <int PENDING> static __device__ __forceinline__ void gm_wgmma_groups_wait(float c[24][4])
 {
     asm volatile("wgmma.wait_group.sync.aligned %0;" : : "n"(PENDING) : "memory");
-    gm_wgmma_pin(c);
+    gm_wgmma_compiler_fence(c);
 }
 
 #endif

@@ -140,7 +140,7 @@ enum gm_status gm_child_spawn(struct gm_child *child, const struct gm_child_setu
 
 /* Spawns a program with its stdout on `output`, and returns 0 or an errno. The signal mask is
    cleared, since signals that we block for our signal thread must still reach the program. */
-static int capture_spawn(const char *const *words, int output, pid_t *pid)
+static int program_spawn_with_stdout(const char *const *words, int output, pid_t *pid)
 {
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
@@ -165,7 +165,7 @@ enum gm_status gm_child_capture(const char *const *words, const atomic_bool *sto
     pid_t pid = 0;
     if (pipe2(ends, O_CLOEXEC) != 0)
         return gm_error_errno(err, errno, words[0], "cannot run");
-    const int failure = capture_spawn(words, ends[1], &pid);
+    const int failure = program_spawn_with_stdout(words, ends[1], &pid);
     struct gm_child child = {.pid = pid, .output = ends[0] + 1};
     (void)close(ends[1]);
     (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);

@@ -138,7 +138,8 @@ void gm_dir_close(struct gm_dir **dir)
 }
 
 /* The descriptor keeps its number, because other threads may be using it. */
-enum gm_status gm_dir_redirect(struct gm_dir *dir, const struct gm_dir *other, struct gm_error *err)
+enum gm_status gm_dir_handle_retarget(struct gm_dir *dir, const struct gm_dir *other,
+                                      struct gm_error *err)
 {
     const bool done = dup2(other->fd, dir->fd) >= 0 && fcntl(dir->fd, F_SETFD, FD_CLOEXEC) == 0;
     return ok_or_errno(done, dir->path, "cannot open", err);
@@ -170,20 +171,21 @@ enum gm_status gm_dir_try_lock(struct gm_dir *dir, struct gm_error *err)
     return gm_descriptor_try_lock(dir->fd, dir->path, err);
 }
 
-enum gm_status gm_dir_writable_disk(struct gm_dir *dir, struct gm_disk *out, struct gm_error *err)
+enum gm_status gm_dir_writable_disk_space(struct gm_dir *dir, struct gm_disk *out,
+                                          struct gm_error *err)
 {
     *out = (struct gm_disk){0};
     GM_TRY(ok_or_errno(faccessat(dir->fd, ".", W_OK, AT_EACCESS) == 0, dir->path, "cannot write",
                        err));
-    return gm_descriptor_disk(dir->fd, dir->path, out, err);
+    return gm_descriptor_disk_space(dir->fd, dir->path, out, err);
 }
 
 enum gm_status gm_dir_file_open(struct gm_dir *dir, const char *name, unsigned flags,
                                 struct gm_file **out, struct gm_error *err)
 {
     const mode_t mode = (flags & GM_FILE_PRIVATE) != 0 ? 0600 : 0644;
-    return gm_file_adopt(openat(dir->fd, name, gm_file_open_flags(flags), mode), flags, name,
-                         "cannot open", out, err);
+    return gm_file_from_descriptor(openat(dir->fd, name, gm_file_open_flags(flags), mode), flags,
+                                   name, "cannot open", out, err);
 }
 
 enum gm_status gm_dir_file_info(struct gm_dir *dir, const char *name, struct gm_file_info *out,

@@ -47,8 +47,8 @@ int gm_file_open_flags(unsigned flags)
     return native | O_CLOEXEC;
 }
 
-enum gm_status gm_file_adopt(int fd, unsigned flags, const char *name, const char *what,
-                             struct gm_file **out, struct gm_error *err)
+enum gm_status gm_file_from_descriptor(int fd, unsigned flags, const char *name, const char *what,
+                                       struct gm_file **out, struct gm_error *err)
 {
     *out = NULL;
     if (fd < 0)
@@ -78,15 +78,16 @@ enum gm_status gm_file_open(const char *path, unsigned flags, struct gm_file **o
     const mode_t mode = (flags & GM_FILE_PRIVATE) != 0                              ? 0600
                         : (flags & (GM_FILE_STDIO | GM_FILE_READ)) == GM_FILE_STDIO ? 0666
                                                                                     : 0644;
-    return gm_file_adopt(open(path, gm_file_open_flags(flags), mode), flags, path,
-                         (flags & GM_FILE_NEW) != 0 ? "cannot create" : "cannot open", out, err);
+    return gm_file_from_descriptor(open(path, gm_file_open_flags(flags), mode), flags, path,
+                                   (flags & GM_FILE_NEW) != 0 ? "cannot create" : "cannot open",
+                                   out, err);
 }
 
 enum gm_status gm_file_open_unique(char *path, const char *name, struct gm_file **out,
                                    struct gm_error *err)
 {
     const int fd = mkostemp(path, O_CLOEXEC);
-    const enum gm_status status = gm_file_adopt(fd, 0, name, "cannot create", out, err);
+    const enum gm_status status = gm_file_from_descriptor(fd, 0, name, "cannot create", out, err);
     if (status != GM_OK && fd >= 0)
         (void)unlink(path);
     return status;
@@ -94,10 +95,11 @@ enum gm_status gm_file_open_unique(char *path, const char *name, struct gm_file 
 
 enum gm_status gm_file_open_stdin(const char *name, struct gm_file **out, struct gm_error *err)
 {
-    return gm_file_adopt(fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0), 0, name, "cannot open", out, err);
+    return gm_file_from_descriptor(fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0), 0, name, "cannot open",
+                                   out, err);
 }
 
-enum gm_status gm_file_finish(struct gm_file **file, struct gm_error *err)
+enum gm_status gm_file_close_checked(struct gm_file **file, struct gm_error *err)
 {
     struct gm_file *open = *file;
     if (open == NULL)
@@ -111,7 +113,7 @@ enum gm_status gm_file_finish(struct gm_file **file, struct gm_error *err)
 
 void gm_file_close(struct gm_file **file)
 {
-    const enum gm_status ignored = gm_file_finish(file, NULL);
+    const enum gm_status ignored = gm_file_close_checked(file, NULL);
     (void)ignored;
 }
 
@@ -275,8 +277,8 @@ enum gm_status gm_file_info(struct gm_file *file, struct gm_file_info *out, stru
     return GM_OK;
 }
 
-enum gm_status gm_descriptor_disk(int fd, const char *name, struct gm_disk *out,
-                                  struct gm_error *err)
+enum gm_status gm_descriptor_disk_space(int fd, const char *name, struct gm_disk *out,
+                                        struct gm_error *err)
 {
     struct statvfs disk;
     *out = (struct gm_disk){0};
@@ -290,7 +292,7 @@ enum gm_status gm_descriptor_disk(int fd, const char *name, struct gm_disk *out,
 
 enum gm_status gm_file_disk(struct gm_file *file, struct gm_disk *out, struct gm_error *err)
 {
-    return gm_descriptor_disk(file->fd, file->name, out, err);
+    return gm_descriptor_disk_space(file->fd, file->name, out, err);
 }
 
 void gm_file_mode_set(struct gm_file *file, gm_file_mode mode)

@@ -14,8 +14,8 @@ enum gm_status gm_error_errno(struct gm_error *err, int error_number, const char
 
 /* Wraps the result of open(2) in a gm_file, which then owns it. If `fd` is -1, it reports errno
    with the text `what`. */
-enum gm_status gm_file_adopt(int fd, unsigned flags, const char *name, const char *what,
-                             struct gm_file **out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_file_from_descriptor(int fd, unsigned flags, const char *name, const char *what,
+                                       struct gm_file **out, struct gm_error *err) GM_MUST_USE;
 /* Translates the flags of gm_file_open into those of open(2). */
 int gm_file_open_flags(unsigned flags);
 void gm_file_info_from_stat(const struct stat *from, struct gm_file_info *out);
@@ -23,8 +23,8 @@ void gm_file_info_from_stat(const struct stat *from, struct gm_file_info *out);
 /* These are gm_file_sync, gm_file_try_lock and gm_file_disk for any descriptor. */
 enum gm_status gm_descriptor_sync(int fd, const char *name, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_descriptor_try_lock(int fd, const char *name, struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_descriptor_disk(int fd, const char *name, struct gm_disk *out,
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_descriptor_disk_space(int fd, const char *name, struct gm_disk *out,
+                                        struct gm_error *err) GM_MUST_USE;
 
 /* Sends a signal. Nothing happens to a child that is not running. */
 void gm_child_signal(const struct gm_child *child, int number);

@@ -120,12 +120,12 @@ uint64_t gm_path_size_bytes(const char *path)
     return gm_path_info(path, &info, NULL) == GM_OK ? info.size_bytes : 0;
 }
 
-enum gm_status gm_path_disk(const char *path, struct gm_disk *out, struct gm_error *err)
+enum gm_status gm_path_disk_space(const char *path, struct gm_disk *out, struct gm_error *err)
 {
     *out = (struct gm_disk){0};
     const int fd = open(path, O_PATH | O_CLOEXEC);
     GM_TRY(ok_or_errno(fd >= 0, path, "cannot stat", err));
-    const enum gm_status status = gm_descriptor_disk(fd, path, out, err);
+    const enum gm_status status = gm_descriptor_disk_space(fd, path, out, err);
     (void)close(fd);
     return status;
 }
@@ -152,7 +152,7 @@ enum gm_status gm_path_link(const char *from, const char *to, struct gm_error *e
     return ok_or_errno(link(from, to) == 0, to, "cannot link", err);
 }
 
-enum gm_status gm_path_alias(const char *target, const char *path, struct gm_error *err)
+enum gm_status gm_path_symlink_or_link(const char *target, const char *path, struct gm_error *err)
 {
     return ok_or_errno(symlink(target, path) == 0, path, "cannot link", err);
 }

@@ -6,7 +6,7 @@
 
 enum { FIRST_PERSON = 1000 }; /* This is UID_MIN of login.defs in all common distributions. */
 
-bool gm_posted_read(const char *path, void *out, size_t size_bytes, struct gm_poster *poster)
+bool gm_posted_file_read(const char *path, void *out, size_t size_bytes, struct gm_poster *poster)
 {
     struct stat info;
     const int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);

@@ -47,14 +47,14 @@ const char *gm_process_reexec_path(void)
     return SELF;
 }
 
-const char *gm_process_module(void)
+const char *gm_process_module_path(void)
 {
     Dl_info info;
     return dladdr(SELF, &info) != 0 ? info.dli_fname : NULL;
 }
 
 /* The message is one datagram to $NOTIFY_SOCKET, so libsystemd is not needed. */
-void gm_process_notify(const char *message)
+void gm_process_systemd_notify(const char *message)
 {
     const char *name = getenv("NOTIFY_SOCKET");
     struct sockaddr_un address = {.sun_family = AF_UNIX};

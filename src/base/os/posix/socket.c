@@ -86,7 +86,7 @@ enum gm_status gm_host_resolve(const char *host, bool numeric_only, struct gm_ho
     return out->all != NULL ? GM_OK : resolve_failure(EAI_MEMORY, err);
 }
 
-enum gm_status gm_host_resolve_timeout(struct gm_error *err)
+enum gm_status gm_host_resolve_timeout_error(struct gm_error *err)
 {
     return resolve_failure(EAI_AGAIN, err);
 }
@@ -150,7 +150,7 @@ uint16_t gm_socket_port(gm_socket socket)
     return port_of(socket, false);
 }
 
-static bool listens(int fd)
+static bool is_listening(int fd)
 {
     int on = 0;
     socklen_t size = sizeof on;
@@ -166,7 +166,7 @@ gm_socket gm_socket_find(uint16_t near_port, uint16_t far_port)
     for (size_t i = 0; i < open.count && found == GM_SOCKET_NONE; i++) {
         const int fd = (int)strtol(open.names[i], NULL, 10);
         if (port_of(fd, false) == near_port && port_of(fd, true) == far_port &&
-            (far_port != 0 || listens(fd)))
+            (far_port != 0 || is_listening(fd)))
             found = fd;
     }
     gm_names_fini(&open);

@@ -28,7 +28,7 @@ void gm_locale_free(struct gm_locale *locale)
         freelocale((locale_t)locale);
 }
 
-struct gm_locale *gm_locale_host(void)
+struct gm_locale *gm_locale_global(void)
 {
     return (struct gm_locale *)LC_GLOBAL_LOCALE;
 }

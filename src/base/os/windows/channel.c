@@ -60,7 +60,7 @@ static DWORD overlapped_wait(struct gm_channel *channel, BOOL done, OVERLAPPED *
         return GetLastError();
     if (!done && WaitForMultipleObjects(stop != NULL ? 2 : 1, events, FALSE, wait_ms) != 0)
         (void)CancelIoEx(channel->pipe, call);
-    return gm_win32_code(GetOverlappedResult(channel->pipe, call, moved_bytes, TRUE));
+    return gm_win32_error_code(GetOverlappedResult(channel->pipe, call, moved_bytes, TRUE));
 }
 
 /* ---- the server ---- */
@@ -70,12 +70,12 @@ static struct gm_channel *pipe_instance_new(const struct gm_channel_server *serv
     return channel_new(
         CreateNamedPipeA(server->pipe_name, PIPE_ACCESS_DUPLEX | FILE_FLAG_OVERLAPPED | flags,
                          PIPE_TYPE_BYTE | PIPE_REJECT_REMOTE_CLIENTS, PIPE_UNLIMITED_INSTANCES,
-                         BUFFER_BYTES, BUFFER_BYTES, 0, gm_security_private()),
+                         BUFFER_BYTES, BUFFER_BYTES, 0, gm_security_private_attributes()),
         0);
 }
 
-static enum gm_status server_publish(struct gm_channel_server *server, const char *folder,
-                                     struct gm_error *err)
+static enum gm_status server_pipe_create(struct gm_channel_server *server, const char *folder,
+                                         struct gm_error *err)
 {
     char letters[LETTERS];
     gm_random_letters_fill(letters, sizeof letters);
@@ -94,7 +94,7 @@ enum gm_status gm_channel_listen(const char *folder, const char *name, bool grou
     (void)group;
     *out = NULL;
     const enum gm_status status = server != NULL && (server->path = gm_path_join(folder, name))
-                                      ? server_publish(server, folder, err)
+                                      ? server_pipe_create(server, folder, err)
                                       : gm_error_no_memory(err);
     if (status == GM_OK)
         *out = server;
@@ -175,7 +175,7 @@ static DWORD pipe_open(const char *pipe_name, unsigned patience_s, struct gm_cha
              WaitNamedPipeA(pipe_name, 1000 * patience_s));
     if (channel == NULL)
         return GetLastError();
-    gm_security_describe(channel->pipe, &info);
+    gm_security_access_read(channel->pipe, &info);
     if (!info.is_ours) {
         gm_channel_close(channel);
         return ERROR_ACCESS_DENIED;

@@ -136,7 +136,7 @@ static DWORD process_create(const struct gm_child_setup *setup, HANDLE lent[stat
     if (command != NULL && (variables != NULL || setup->environment == NULL) &&
         start.lpAttributeList != NULL &&
         InitializeProcThreadAttributeList(start.lpAttributeList, 1, 0, &list_bytes)) {
-        code = gm_win32_code(
+        code = gm_win32_error_code(
             UpdateProcThreadAttribute(start.lpAttributeList, 0, PROC_THREAD_ATTRIBUTE_HANDLE_LIST,
                                       lent, STREAMS * sizeof(HANDLE), NULL, NULL) &&
             CreateProcessW(program, command, NULL, NULL, TRUE,
@@ -167,10 +167,10 @@ static DWORD child_start(struct gm_child *child, const struct gm_child_setup *se
     for (int i = 0; i < STREAMS; i++)
         (void)CloseHandle(lent[i]);
     if (code == ERROR_SUCCESS) {
-        code = gm_win32_code(SetInformationJobObject(job, JobObjectExtendedLimitInformation,
-                                                     &limits, sizeof limits) &&
-                             AssignProcessToJobObject(job, started.hProcess) &&
-                             ResumeThread(started.hThread) != (DWORD)-1);
+        code = gm_win32_error_code(SetInformationJobObject(job, JobObjectExtendedLimitInformation,
+                                                           &limits, sizeof limits) &&
+                                   AssignProcessToJobObject(job, started.hProcess) &&
+                                   ResumeThread(started.hThread) != (DWORD)-1);
         (void)CloseHandle(started.hThread);
         if (code == ERROR_SUCCESS) {
             child->pid = (intptr_t)started.hProcess;

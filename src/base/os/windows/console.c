@@ -89,7 +89,7 @@ unsigned gm_terminal_columns(FILE *stream)
 /* The functions below replace MinGW's printf, which writes one byte at a time. Consoles and stderr
    are unbuffered, so each byte would be a system call, and UTF-8 characters would be split. */
 
-static bool text_put(FILE *stream, const char *text, int length)
+static bool stream_text_write(FILE *stream, const char *text, int length)
 {
     const bool is_console = (stream == stdout && before.outputs[0] != NULL) ||
                             (stream == stderr && before.outputs[1] != NULL);
@@ -108,7 +108,7 @@ int __mingw_vfprintf(FILE *restrict stream, const char *restrict format, va_list
     if (length >= (int)sizeof room && (text = gm_mem_new((size_t)length + 1, 1)) != NULL)
         (void)vsnprintf(text, (size_t)length + 1, format, again);
     va_end(again);
-    const bool written = length >= 0 && text != NULL && text_put(stream, text, length);
+    const bool written = length >= 0 && text != NULL && stream_text_write(stream, text, length);
     if (text != room)
         gm_mem_free(text);
     return written ? length : -1;

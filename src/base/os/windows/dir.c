@@ -24,7 +24,8 @@ static DWORD folder_make(const char *path, bool is_private)
     wchar_t wide[GM_WIDE_PATH_MAX];
     DWORD code = gm_wide_from_path(path, wide);
     if (code == ERROR_SUCCESS)
-        code = gm_win32_code(CreateDirectoryW(wide, is_private ? gm_security_private() : NULL));
+        code = gm_win32_error_code(
+            CreateDirectoryW(wide, is_private ? gm_security_private_attributes() : NULL));
     return code != ERROR_SUCCESS && gm_path_is_taken(path) ? ERROR_ALREADY_EXISTS : code;
 }
 
@@ -80,7 +81,7 @@ static DWORD names_read(const char *path, struct gm_names *out)
             gm_names_add(out, name) != GM_OK)
             code = ERROR_NOT_ENOUGH_MEMORY;
         if (code == ERROR_SUCCESS)
-            code = gm_win32_code(FindNextFileW(search, &entry));
+            code = gm_win32_error_code(FindNextFileW(search, &entry));
     }
     (void)FindClose(search);
     return code == ERROR_NO_MORE_FILES ? ERROR_SUCCESS : code;
@@ -164,7 +165,8 @@ void gm_dir_close(struct gm_dir **dir)
     *dir = NULL;
 }
 
-enum gm_status gm_dir_redirect(struct gm_dir *dir, const struct gm_dir *other, struct gm_error *err)
+enum gm_status gm_dir_handle_retarget(struct gm_dir *dir, const struct gm_dir *other,
+                                      struct gm_error *err)
 {
     (void)err;
     AcquireSRWLockExclusive(&dir->guard);
@@ -227,12 +229,13 @@ enum gm_status gm_dir_try_lock(struct gm_dir *dir, struct gm_error *err)
                : gm_error_set(err, GM_UNSUPPORTED, "%s: its file system has no locks", dir->name);
 }
 
-enum gm_status gm_dir_writable_disk(struct gm_dir *dir, struct gm_disk *out, struct gm_error *err)
+enum gm_status gm_dir_writable_disk_space(struct gm_dir *dir, struct gm_disk *out,
+                                          struct gm_error *err)
 {
     const char *path = INSIDE(dir, ".");
     *out = (struct gm_disk){0};
     GM_TRY(gm_error_reword(err, gm_dir_write_check(path, err), dir->name, "cannot write"));
-    return gm_error_reword(err, gm_path_disk(path, out, err), dir->name, "cannot stat");
+    return gm_error_reword(err, gm_path_disk_space(path, out, err), dir->name, "cannot stat");
 }
 
 enum gm_status gm_dir_file_open(struct gm_dir *dir, const char *name, unsigned flags,

@@ -33,7 +33,7 @@ struct gm_file {
 static enum gm_status ok_or_last_error(const struct gm_file *file, BOOL done, const char *what,
                                        struct gm_error *err)
 {
-    return gm_error_win32(err, gm_win32_code(done), file->name, what);
+    return gm_error_win32(err, gm_win32_error_code(done), file->name, what);
 }
 
 static OVERLAPPED overlapped_at(uint64_t offset_bytes)
@@ -49,10 +49,10 @@ DWORD gm_handle_open(const wchar_t *path, DWORD access, DWORD disposition, DWORD
                      bool is_private, HANDLE *out)
 {
     const LONG delete_pending = (LONG)0xC0000056;
-    SECURITY_ATTRIBUTES *security = is_private ? gm_security_private() : NULL;
+    SECURITY_ATTRIBUTES *security = is_private ? gm_security_private_attributes() : NULL;
     for (unsigned waited_ms = 0;;) {
         *out = CreateFileW(path, access, SHARE_ALL, security, disposition, flags, NULL);
-        const DWORD code = gm_win32_code(*out != INVALID_HANDLE_VALUE);
+        const DWORD code = gm_win32_error_code(*out != INVALID_HANDLE_VALUE);
         const bool going = code == ERROR_ACCESS_DENIED && RtlGetLastNtStatus() == delete_pending;
         if (going && disposition == OPEN_EXISTING)
             return ERROR_FILE_NOT_FOUND;
@@ -181,7 +181,7 @@ enum gm_status gm_file_open_stdin(const char *name, struct gm_file **out, struct
     return gm_error_win32(err, code, name, "cannot open");
 }
 
-enum gm_status gm_file_finish(struct gm_file **file, struct gm_error *err)
+enum gm_status gm_file_close_checked(struct gm_file **file, struct gm_error *err)
 {
     struct gm_file *open = *file;
     enum gm_status status = GM_OK;
@@ -198,7 +198,7 @@ enum gm_status gm_file_finish(struct gm_file **file, struct gm_error *err)
 
 void gm_file_close(struct gm_file **file)
 {
-    const enum gm_status ignored = gm_file_finish(file, NULL);
+    const enum gm_status ignored = gm_file_close_checked(file, NULL);
     (void)ignored;
 }
 
@@ -210,7 +210,7 @@ static enum gm_status piece_read(struct gm_file *file, OVERLAPPED *place, void *
 {
     struct gm_file_info info;
     DWORD got = 0;
-    DWORD code = gm_win32_code(
+    DWORD code = gm_win32_error_code(
         ReadFile(file->handle, out, (DWORD)gm_u64_min(size_bytes, PIECE_BYTES), &got, place));
     *got_bytes = got;
     if (code == ERROR_SUCCESS || code == ERROR_HANDLE_EOF || code == ERROR_BROKEN_PIPE)
@@ -286,7 +286,7 @@ enum gm_status gm_file_resize(struct gm_file *file, uint64_t size_bytes, struct 
     unsigned waited_ms = 0;
     DWORD code;
     do {
-        code = gm_win32_code(
+        code = gm_win32_error_code(
             SetFileInformationByHandle(file->handle, FileEndOfFileInfo, &end, sizeof end));
     } while (code == ERROR_USER_MAPPED_FILE && gm_locked_file_backoff(&waited_ms));
     return gm_error_win32(err, code, file->name, "cannot write");
@@ -308,7 +308,7 @@ enum gm_status gm_file_sync(struct gm_file *file, struct gm_error *err)
         if (GetLastError() != ERROR_SHARING_VIOLATION || !gm_locked_file_backoff(&waited_ms))
             return ok_or_last_error(file, FALSE, "cannot sync", err);
     }
-    const DWORD code = gm_win32_code(FlushFileBuffers(writer));
+    const DWORD code = gm_win32_error_code(FlushFileBuffers(writer));
     if (!writes)
         (void)CloseHandle(writer);
     return code == ERROR_INVALID_FUNCTION || code == ERROR_NOT_SUPPORTED
@@ -408,7 +408,7 @@ DWORD gm_handle_info(HANDLE handle, struct gm_file_info *out)
         .changed_ns =
             unix_ns_of(times.ChangeTime.QuadPart != 0 ? times.ChangeTime : times.LastWriteTime),
     };
-    gm_security_describe(handle, out);
+    gm_security_access_read(handle, out);
     out->mode = (sizes.Directory ? 0755u : 0644u) & (out->is_private ? 0700u : 0777u);
     return ERROR_SUCCESS;
 }
@@ -426,7 +426,7 @@ enum gm_status gm_file_disk(struct gm_file *file, struct gm_disk *out, struct gm
         return GM_OK;
     /* Use the file's folder, since the file itself may have been renamed after it was opened. */
     path[gm_path_name(path) - path] = '\0';
-    return gm_error_reword(err, gm_path_disk(path, out, err), file->name, "cannot stat");
+    return gm_error_reword(err, gm_path_disk_space(path, out, err), file->name, "cannot stat");
 }
 
 /* Callers only ever widen access to a file that was created private, so that is the only change
@@ -447,7 +447,7 @@ enum gm_status gm_file_reserve(struct gm_file *file, uint64_t offset_bytes, uint
         room.AllocationSize.QuadPart <= now.AllocationSize.QuadPart ||
         room.AllocationSize.QuadPart <= now.EndOfFile.QuadPart)
         return GM_OK;
-    const DWORD code = gm_win32_code(
+    const DWORD code = gm_win32_error_code(
         SetFileInformationByHandle(file->handle, FileAllocationInfo, &room, sizeof room));
     return gm_error_win32(NULL, code, "", "") == GM_NO_SPACE
                ? gm_error_win32(err, code, file->name, "cannot grow")

@@ -15,7 +15,7 @@ static double sum_error(double a, double b)
     return (a - (sum - part)) + (b - part);
 }
 
-static double sum_to_odd(double a, double b)
+static double sum_rounded_to_odd(double a, double b)
 {
     const double error = sum_error(a, b);
     double sum = a + b;
@@ -29,11 +29,11 @@ static double sum_to_odd(double a, double b)
 
 float gm_fmaf_emulate(float a, float b, float c)
 {
-    return (float)sum_to_odd((double)a * b, c);
+    return (float)sum_rounded_to_odd((double)a * b, c);
 }
 
 /* Returns the upper 26 bits of the significand. */
-static double upper_half(double x)
+static double significand_upper_half(double x)
 {
     const double shifted = x * (0x1p27 + 1);
     return shifted - (shifted - x);
@@ -41,12 +41,13 @@ static double upper_half(double x)
 
 double gm_fma_emulate(double a, double b, double c)
 {
-    const double a1 = upper_half(a), a2 = a - a1, b1 = upper_half(b), b2 = b - b1;
+    const double a1 = significand_upper_half(a), a2 = a - a1, b1 = significand_upper_half(b),
+                 b2 = b - b1;
     const double product = a * b;
     const double error = a1 * b1 - product + a1 * b2 + a2 * b1 + a2 * b2;
     if (error == 0 || !isfinite(product + c))
         return product + c;
-    return (product + c) + sum_to_odd(sum_error(product, c), error);
+    return (product + c) + sum_rounded_to_odd(sum_error(product, c), error);
 }
 
 /* The self-test's reference code calls fmaf billions of times, so the CPU's support for FMA is

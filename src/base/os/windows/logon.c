@@ -89,7 +89,7 @@ static HRESULT task_register(ITaskFolder *folder, BSTR name, const char *xml)
 }
 
 /* Registers the task that `xml` defines, or removes the task if `xml` is NULL. */
-static HRESULT task_change(const char *name, const char *xml)
+static HRESULT task_register_or_delete(const char *name, const char *xml)
 {
     ITaskFolder *folder;
     const HRESULT joined = CoInitializeEx(NULL, COINIT_MULTITHREADED);
@@ -108,14 +108,14 @@ static HRESULT task_change(const char *name, const char *xml)
 
 enum gm_status gm_logon_task_write(const char *name, const char *xml, struct gm_error *err)
 {
-    const HRESULT result = task_change(name, xml);
+    const HRESULT result = task_register_or_delete(name, xml);
     return SUCCEEDED(result) ? GM_OK
                              : hresult_report(err, "the Task Scheduler refuses the task", result);
 }
 
 enum gm_status gm_logon_task_remove(const char *name, struct gm_error *err)
 {
-    const HRESULT result = task_change(name, NULL);
+    const HRESULT result = task_register_or_delete(name, NULL);
     return SUCCEEDED(result) || result == HRESULT_FROM_WIN32(ERROR_FILE_NOT_FOUND)
                ? GM_OK
                : hresult_report(err, "the Task Scheduler does not remove the task", result);

@@ -14,7 +14,7 @@ enum gm_status gm_error_win32(struct gm_error *err, DWORD code, const char *path
 const char *gm_win32_reason(DWORD code, char out[static GM_ERROR_TEXT_SIZE]);
 
 /* Returns ERROR_SUCCESS for a call that has succeeded, and otherwise its error. */
-static inline DWORD gm_win32_code(BOOL done)
+static inline DWORD gm_win32_error_code(BOOL done)
 {
     return done ? ERROR_SUCCESS : GetLastError();
 }
@@ -60,12 +60,12 @@ DWORD gm_folder_move_by_entries(const char *from, const char *to) GM_MUST_USE;
 
 /* Returns security attributes for an object that this user owns and nobody else may open. Files
    created in such a folder inherit them. The attributes stay valid until the process ends. */
-SECURITY_ATTRIBUTES *gm_security_private(void);
+SECURITY_ATTRIBUTES *gm_security_private_attributes(void);
 /* Gives a file the rights that it would have inherited from its folder. */
 void gm_security_inherit(wchar_t *path);
 /* Sets is_ours, is_private and others_write, for a handle with the right READ_CONTROL. The system
    and its administrators do not count as other users, since no permission can keep them out. */
-void gm_security_describe(HANDLE handle, struct gm_file_info *info);
+void gm_security_access_read(HANDLE handle, struct gm_file_info *info);
 
 /* ---- processes and the console ---- */
 

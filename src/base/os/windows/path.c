@@ -133,7 +133,7 @@ uint64_t gm_path_size_bytes(const char *path)
 }
 
 /* GetDiskFreeSpaceExW needs a folder, and for the root of a share also a trailing separator. */
-enum gm_status gm_path_disk(const char *path, struct gm_disk *out, struct gm_error *err)
+enum gm_status gm_path_disk_space(const char *path, struct gm_disk *out, struct gm_error *err)
 {
     char folder[GM_PATH_MAX + 1];
     wchar_t wide[GM_WIDE_PATH_MAX];
@@ -146,7 +146,7 @@ enum gm_status gm_path_disk(const char *path, struct gm_disk *out, struct gm_err
         folder[gm_path_name(folder) - folder] = '\0';
     DWORD code = gm_wide_from_path(folder, wide);
     if (code == ERROR_SUCCESS)
-        code = gm_win32_code(GetDiskFreeSpaceExW(wide, &available, &size, &free));
+        code = gm_win32_error_code(GetDiskFreeSpaceExW(wide, &available, &size, &free));
     /* Under a disk quota, `size` is the user's quota but `free` is the whole disk's, so it is
        capped. */
     if (code == ERROR_SUCCESS)
@@ -165,7 +165,7 @@ enum gm_status gm_path_link(const char *from, const char *to, struct gm_error *e
     DWORD code = gm_wide_from_path(from, old);
     if (code == ERROR_SUCCESS && (code = gm_wide_from_path(to, fresh)) == ERROR_SUCCESS) {
         do {
-            code = gm_win32_code(CreateHardLinkW(fresh, old, NULL));
+            code = gm_win32_error_code(CreateHardLinkW(fresh, old, NULL));
         } while (code == ERROR_SHARING_VIOLATION && gm_locked_file_backoff(&waited_ms));
     }
     return gm_error_win32(err, code, to, "cannot link");
@@ -188,7 +188,7 @@ static bool symbolic_link_make(const char *target, bool to_folder, const char *p
     return CreateSymbolicLinkW(link, text, flags) && gm_path_is_taken(path);
 }
 
-enum gm_status gm_path_alias(const char *target, const char *path, struct gm_error *err)
+enum gm_status gm_path_symlink_or_link(const char *target, const char *path, struct gm_error *err)
 {
     char real[GM_PATH_MAX];
     const int folder_length = gm_path_is_absolute(target) ? 0 : (int)(gm_path_name(path) - path);

@@ -9,14 +9,14 @@
 /* ---- matching ---- */
 
 /* Consumes one character of a pattern, together with a backslash that escapes it. */
-static unsigned char literal_take(const char **at)
+static unsigned char literal_consume(const char **at)
 {
     *at += (*at)[0] == '\\' && (*at)[1] != '\0';
     return (unsigned char)*(*at)++;
 }
 
 /* Consumes a class such as "[:digit:]" if one is at *at, and sets *found if it contains `c`. */
-static bool class_take(const char **at, unsigned char c, bool *found)
+static bool char_class_consume(const char **at, unsigned char c, bool *found)
 {
     static const struct {
         const char *name;
@@ -36,7 +36,7 @@ static bool class_take(const char **at, unsigned char c, bool *found)
 }
 
 /* Consumes one pattern element other than `*`, and returns whether it matches `c`. */
-static bool element_take(const char **at, unsigned char c)
+static bool pattern_element_match(const char **at, unsigned char c)
 {
     if (**at == '?') {
         ++*at;
@@ -47,12 +47,12 @@ static bool element_take(const char **at, unsigned char c)
         const char *const first = *at + 1 + negated, *in = first;
         bool found = false;
         while (*in != '\0' && (*in != ']' || in == first)) {
-            if (class_take(&in, c, &found))
+            if (char_class_consume(&in, c, &found))
                 continue;
-            unsigned char low = literal_take(&in), high = low;
+            unsigned char low = literal_consume(&in), high = low;
             if (in[0] == '-' && in[1] != ']' && in[1] != '\0') {
                 in++;
-                high = literal_take(&in);
+                high = literal_consume(&in);
             }
             found |= low <= c && c <= high;
         }
@@ -61,7 +61,7 @@ static bool element_take(const char **at, unsigned char c)
             return found != negated;
         }
     }
-    return strcmp(*at, "\\") != 0 && literal_take(at) == c;
+    return strcmp(*at, "\\") != 0 && literal_consume(at) == c;
 }
 
 /* Backtracking goes only to the last `*`, so the time is at most the product of the two lengths. */
@@ -72,7 +72,7 @@ bool gm_pattern_matches(const char *pattern, const char *text)
         if (*pattern == '*') {
             after_star = ++pattern;
             star_end = text;
-        } else if (*pattern != '\0' && element_take(&pattern, (unsigned char)*text)) {
+        } else if (*pattern != '\0' && pattern_element_match(&pattern, (unsigned char)*text)) {
             text++;
         } else if (after_star != NULL) {
             pattern = after_star;
@@ -88,7 +88,7 @@ bool gm_pattern_matches(const char *pattern, const char *text)
 
 /* Moves the parts before the first wildcard from *pattern to the end of `path`. Returns false if
    they do not fit. */
-static bool literals_move(const char **pattern, char path[static GM_PATH_MAX])
+static bool literal_prefix_consume(const char **pattern, char path[static GM_PATH_MAX])
 {
     size_t length = strlen(path), kept = length;
     for (const char *at = *pattern; length < GM_PATH_MAX - 1;) {
@@ -100,33 +100,33 @@ static bool literals_move(const char **pattern, char path[static GM_PATH_MAX])
             path[kept] = '\0';
             return true;
         }
-        path[length++] = (char)literal_take(&at);
+        path[length++] = (char)literal_consume(&at);
     }
     return false;
 }
 
 /* Appends the paths below `path` that match the rest of the pattern. `path` is what has been
    matched so far: it is empty or ends in a slash, unless `pattern` begins with one. */
-static enum gm_status matches_add(char path[static GM_PATH_MAX], const char *pattern,
-                                  struct gm_names *out)
+static enum gm_status matching_paths_append(char path[static GM_PATH_MAX], const char *pattern,
+                                            struct gm_names *out)
 {
     char part[GM_PATH_MAX];
     struct gm_names names;
-    if (!literals_move(&pattern, path))
+    if (!literal_prefix_consume(&pattern, path))
         return GM_OK;
     if (*pattern == '\0')
         return gm_path_is_taken(path) ? gm_names_add(out, path) : GM_OK;
     const size_t part_length = strcspn(pattern, "/"), length = strlen(path);
     const size_t room = GM_PATH_MAX - length;
     (void)snprintf(part, sizeof part, "%.*s", (int)part_length, pattern);
-    const bool finds_hidden = literal_take(&(const char *){part}) == '.';
+    const bool finds_hidden = literal_consume(&(const char *){part}) == '.';
     enum gm_status status =
         gm_dir_list(length > 0 ? path : ".", &names, NULL) == GM_NO_MEMORY ? GM_NO_MEMORY : GM_OK;
     for (size_t i = 0; i < names.count && status == GM_OK; i++) {
         const char *name = names.names[i];
         if ((name[0] != '.' || finds_hidden) && gm_pattern_matches(part, name) &&
             (size_t)snprintf(path + length, room, "%s", name) < room)
-            status = matches_add(path, pattern + part_length, out);
+            status = matching_paths_append(path, pattern + part_length, out);
     }
     gm_names_fini(&names);
     return status;
@@ -136,7 +136,7 @@ enum gm_status gm_pattern_find(const char *pattern, struct gm_names *out)
 {
     char path[GM_PATH_MAX] = "";
     const size_t first = out->count;
-    const enum gm_status status = matches_add(path, pattern, out);
+    const enum gm_status status = matching_paths_append(path, pattern, out);
     gm_names_sort(out, first);
     return status;
 }

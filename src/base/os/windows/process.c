@@ -72,7 +72,7 @@ static BOOL CALLBACK program_path_cache(INIT_ONCE *once, void *path, void **cont
 }
 
 /* On Windows, the library is always linked statically into the program. */
-const char *gm_process_module(void)
+const char *gm_process_module_path(void)
 {
     static INIT_ONCE once = INIT_ONCE_STATIC_INIT;
     static char path[GM_PATH_MAX];
@@ -83,12 +83,12 @@ const char *gm_process_module(void)
    path starts the new version. */
 const char *gm_process_reexec_path(void)
 {
-    const char *path = gm_process_module();
+    const char *path = gm_process_module_path();
     return path != NULL ? path : "gradmill";
 }
 
 /* There is nothing to do, since the Task Scheduler expects no readiness or watchdog messages. */
-void gm_process_notify(const char *message)
+void gm_process_systemd_notify(const char *message)
 {
     (void)message;
 }

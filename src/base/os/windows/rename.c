@@ -41,14 +41,14 @@ static bool is_folder(const wchar_t *path)
 }
 
 /* Opens a file for renaming or deleting, without following a link. */
-static DWORD name_open(const wchar_t *path, HANDLE *out)
+static DWORD file_open_for_rename(const wchar_t *path, HANDLE *out)
 {
     return gm_handle_open(path, DELETE | FILE_READ_ATTRIBUTES, OPEN_EXISTING,
                           FILE_FLAG_OPEN_REPARSE_POINT | FILE_FLAG_BACKUP_SEMANTICS, false, out);
 }
 
 /* Gives a file a hidden name in its folder, and writes the new path to `aside`. */
-static DWORD aside_move(const wchar_t *path, wchar_t aside[static GM_WIDE_PATH_MAX])
+static DWORD file_rename_to_hidden(const wchar_t *path, wchar_t aside[static GM_WIDE_PATH_MAX])
 {
     char name[sizeof ".gone-" + ASIDE_LETTERS] = ".gone-";
     const size_t folder_length = (size_t)(wcsrchr(path, L'\\') + 1 - path);
@@ -56,12 +56,12 @@ static DWORD aside_move(const wchar_t *path, wchar_t aside[static GM_WIDE_PATH_M
     memcpy(aside, path, folder_length * sizeof *path);
     const DWORD code =
         gm_wide_from_text(name, aside + folder_length, GM_WIDE_PATH_MAX - folder_length);
-    return code != ERROR_SUCCESS ? code : gm_win32_code(MoveFileExW(path, aside, 0));
+    return code != ERROR_SUCCESS ? code : gm_win32_error_code(MoveFileExW(path, aside, 0));
 }
 
 /* Deletes a file that was moved aside. One that cannot be deleted, such as a running program, stays
    under its hidden name. */
-static void aside_delete(const wchar_t *aside)
+static void hidden_file_delete(const wchar_t *aside)
 {
     if (!DeleteFileW(aside) && SetFileAttributesW(aside, FILE_ATTRIBUTE_NORMAL))
         (void)DeleteFileW(aside);
@@ -77,13 +77,13 @@ static DWORD name_remove(const char *path, bool folder)
     struct gm_file_info info;
     HANDLE handle;
     DWORD code = gm_wide_from_path(path, wide);
-    if (code != ERROR_SUCCESS || (code = name_open(wide, &handle)) != ERROR_SUCCESS)
+    if (code != ERROR_SUCCESS || (code = file_open_for_rename(wide, &handle)) != ERROR_SUCCESS)
         return code;
     code = gm_handle_info(handle, &info);
     if (code == ERROR_SUCCESS && (info.kind == GM_KIND_FOLDER) != folder)
         code = folder ? ERROR_DIRECTORY : ERROR_DIRECTORY_NOT_SUPPORTED;
     if (code == ERROR_SUCCESS)
-        code = gm_win32_code(SetFileInformationByHandle(
+        code = gm_win32_error_code(SetFileInformationByHandle(
             handle, (FILE_INFO_BY_HANDLE_CLASS)DISPOSITION_INFO_EX, &flags, sizeof flags));
     (void)CloseHandle(handle);
     /* If the one-step delete is unsupported, or denied because the file is memory-mapped, fall back
@@ -91,10 +91,10 @@ static DWORD name_remove(const char *path, bool folder)
     if (!is_unsupported(code) && code != ERROR_ACCESS_DENIED)
         return code;
     if (is_folder(wide))
-        return gm_win32_code(RemoveDirectoryW(wide));
-    code = aside_move(wide, aside);
+        return gm_win32_error_code(RemoveDirectoryW(wide));
+    code = file_rename_to_hidden(wide, aside);
     if (code == ERROR_SUCCESS)
-        aside_delete(aside);
+        hidden_file_delete(aside);
     return code;
 }
 
@@ -125,7 +125,7 @@ static DWORD rename_in_one_step(HANDLE handle, const wchar_t *to)
     memcpy(request, &flags, sizeof flags);
     request->FileNameLength = (DWORD)to_bytes;
     memcpy((uint8_t *)request + offsetof(FILE_RENAME_INFO, FileName), to, to_bytes);
-    const DWORD code = gm_win32_code(SetFileInformationByHandle(
+    const DWORD code = gm_win32_error_code(SetFileInformationByHandle(
         handle, (FILE_INFO_BY_HANDLE_CLASS)RENAME_INFO_EX, request, (DWORD)size));
     gm_mem_free(request);
     return code;
@@ -134,11 +134,11 @@ static DWORD rename_in_one_step(HANDLE handle, const wchar_t *to)
 static DWORD rename_in_two_steps(const wchar_t *from, const wchar_t *to)
 {
     wchar_t aside[GM_WIDE_PATH_MAX];
-    if (aside_move(to, aside) != ERROR_SUCCESS)
+    if (file_rename_to_hidden(to, aside) != ERROR_SUCCESS)
         return ERROR_ACCESS_DENIED;
-    const DWORD code = gm_win32_code(MoveFileExW(from, to, MOVEFILE_WRITE_THROUGH));
+    const DWORD code = gm_win32_error_code(MoveFileExW(from, to, MOVEFILE_WRITE_THROUGH));
     if (code == ERROR_SUCCESS)
-        aside_delete(aside);
+        hidden_file_delete(aside);
     else
         (void)MoveFileExW(aside, to, 0);
     return code;
@@ -146,19 +146,19 @@ static DWORD rename_in_two_steps(const wchar_t *from, const wchar_t *to)
 
 /* Retries an atomic rename first, and moves the target aside only if it stays open for longer than
    a virus scanner would keep it. */
-static DWORD rename_patiently(const wchar_t *from, const wchar_t *to)
+static DWORD rename_with_retries(const wchar_t *from, const wchar_t *to)
 {
     enum { ONE_STEP_PATIENCE_MS = 100 };
     const bool of_folder = is_folder(from);
     for (unsigned waited_ms = 0;;) {
         HANDLE handle;
-        DWORD code = name_open(from, &handle);
+        DWORD code = file_open_for_rename(from, &handle);
         if (code != ERROR_SUCCESS)
             return code;
         code = rename_in_one_step(handle, to);
         (void)CloseHandle(handle);
         if (is_unsupported(code))
-            code = gm_win32_code(
+            code = gm_win32_error_code(
                 MoveFileExW(from, to, MOVEFILE_REPLACE_EXISTING | MOVEFILE_WRITE_THROUGH));
         if (may_be_locked(code) && is_folder(to))
             return of_folder ? ERROR_DIR_NOT_EMPTY : ERROR_DIRECTORY_NOT_SUPPORTED;
@@ -178,7 +178,7 @@ static DWORD name_change(const char *from, const char *to)
     DWORD code = gm_wide_from_path(from, old);
     if (code != ERROR_SUCCESS || (code = gm_wide_from_path(to, fresh)) != ERROR_SUCCESS)
         return code;
-    code = rename_patiently(old, fresh);
+    code = rename_with_retries(old, fresh);
     if (code == ERROR_ACCESS_DENIED && gm_path_link_info(from, &info, NULL) == GM_OK &&
         info.kind == GM_KIND_FOLDER)
         code = gm_folder_move_by_entries(from, to);
@@ -196,7 +196,7 @@ static DWORD entry_move(const char *from, const char *to, const char *name)
 }
 
 /* Waits until no other program locks any entry, so that the move does not stall halfway. */
-static DWORD entries_await(const char *folder, const struct gm_names *names)
+static DWORD entries_await_unlocked(const char *folder, const struct gm_names *names)
 {
     DWORD code = ERROR_SUCCESS;
     for (size_t i = 0; code == ERROR_SUCCESS && i < names->count; i++) {
@@ -204,7 +204,7 @@ static DWORD entries_await(const char *folder, const struct gm_names *names)
         HANDLE handle;
         char *path = gm_path_join(folder, names->names[i]);
         code = path != NULL ? gm_wide_from_path(path, wide) : ERROR_NOT_ENOUGH_MEMORY;
-        if (code == ERROR_SUCCESS && (code = name_open(wide, &handle)) == ERROR_SUCCESS)
+        if (code == ERROR_SUCCESS && (code = file_open_for_rename(wide, &handle)) == ERROR_SUCCESS)
             (void)CloseHandle(handle);
         gm_mem_free(path);
     }
@@ -219,7 +219,7 @@ DWORD gm_folder_move_by_entries(const char *from, const char *to)
     size_t moved = 0;
     const bool listed =
         gm_path_info(from, &info, &why) == GM_OK && gm_dir_list(from, &names, &why) == GM_OK;
-    DWORD code = listed ? entries_await(from, &names) : (DWORD)why.os_code;
+    DWORD code = listed ? entries_await_unlocked(from, &names) : (DWORD)why.os_code;
     const bool made = code == ERROR_SUCCESS && gm_dir_create(to, info.mode, &why) == GM_OK;
     if (code == ERROR_SUCCESS && !made)
         code = (DWORD)why.os_code;

@@ -60,7 +60,7 @@ static BOOL CALLBACK current_user_init(INIT_ONCE *once, void *parameter, void **
     return found;
 }
 
-SECURITY_ATTRIBUTES *gm_security_private(void)
+SECURITY_ATTRIBUTES *gm_security_private_attributes(void)
 {
     static INIT_ONCE once = INIT_ONCE_STATIC_INIT;
     (void)InitOnceExecuteOnce(&once, current_user_init, NULL, NULL);
@@ -105,7 +105,7 @@ static ACCESS_MASK other_users_rights(ACL *list)
 
 /* A file is not private if another user owns it, since an owner may change the ACL, or if it has no
    ACL, which lets everybody in. */
-static void descriptor_describe(PSECURITY_DESCRIPTOR descriptor, struct gm_file_info *info)
+static void descriptor_access_read(PSECURITY_DESCRIPTOR descriptor, struct gm_file_info *info)
 {
     PSID owner;
     ACL *list;
@@ -123,20 +123,20 @@ static void descriptor_describe(PSECURITY_DESCRIPTOR descriptor, struct gm_file_
     info->is_private = !info->others_write && (rights & (FILE_READ_DATA | GENERIC_READ)) == 0;
 }
 
-void gm_security_describe(HANDLE handle, struct gm_file_info *info)
+void gm_security_access_read(HANDLE handle, struct gm_file_info *info)
 {
     const SECURITY_INFORMATION parts = OWNER_SECURITY_INFORMATION | DACL_SECURITY_INFORMATION;
     DWORD code = ERROR_INSUFFICIENT_BUFFER, size = USUAL_DESCRIPTOR_BYTES;
-    (void)gm_security_private();
+    (void)gm_security_private_attributes();
     info->is_ours = info->is_private = false;
     info->others_write = true;
     for (int try = 0; try < 2 && code == ERROR_INSUFFICIENT_BUFFER; try++) {
         void *descriptor = gm_mem_new(size, 1);
         if (descriptor == NULL)
             return;
-        code = gm_win32_code(GetKernelObjectSecurity(handle, parts, descriptor, size, &size));
+        code = gm_win32_error_code(GetKernelObjectSecurity(handle, parts, descriptor, size, &size));
         if (code == ERROR_SUCCESS)
-            descriptor_describe(descriptor, info);
+            descriptor_access_read(descriptor, info);
         gm_mem_free(descriptor);
     }
 }
@@ -157,7 +157,7 @@ bool gm_link_read(const char *path, char *out, size_t size_bytes)
     return false;
 }
 
-bool gm_posted_read(const char *path, void *out, size_t size_bytes, struct gm_poster *poster)
+bool gm_posted_file_read(const char *path, void *out, size_t size_bytes, struct gm_poster *poster)
 {
     (void)path, (void)out, (void)size_bytes, (void)poster;
     return false;

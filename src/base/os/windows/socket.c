@@ -109,7 +109,7 @@ enum gm_status gm_host_resolve(const char *host, bool numeric_only, struct gm_ho
     return out->all != NULL ? GM_OK : winsock_error_report(ERROR_NOT_ENOUGH_MEMORY, err);
 }
 
-enum gm_status gm_host_resolve_timeout(struct gm_error *err)
+enum gm_status gm_host_resolve_timeout_error(struct gm_error *err)
 {
     return winsock_error_report(WSATRY_AGAIN, err);
 }

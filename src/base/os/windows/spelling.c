@@ -12,13 +12,13 @@ static const char SEPARATORS[] = "/\\";
 
 DWORD gm_wide_from_text(const char *text, wchar_t *out, size_t count)
 {
-    return gm_win32_code(
+    return gm_win32_error_code(
         MultiByteToWideChar(CP_UTF8, MB_ERR_INVALID_CHARS, text, -1, out, (int)count) > 0);
 }
 
 DWORD gm_text_from_wide(const wchar_t *wide, char *out, size_t size_bytes)
 {
-    return gm_win32_code(
+    return gm_win32_error_code(
         WideCharToMultiByte(CP_UTF8, 0, wide, -1, out, (int)size_bytes, NULL, NULL) > 0);
 }
 

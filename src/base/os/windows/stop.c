@@ -52,8 +52,8 @@ static BOOL CALLBACK events_make(INIT_ONCE *once, void *parameter, void **contex
 {
     char name[NAME_SIZE];
     (void)once, (void)parameter, (void)context;
-    HANDLE named =
-        CreateEventA(gm_security_private(), FALSE, FALSE, event_name(GetCurrentProcessId(), name));
+    HANDLE named = CreateEventA(gm_security_private_attributes(), FALSE, FALSE,
+                                event_name(GetCurrentProcessId(), name));
     if (named != NULL && GetLastError() == ERROR_ALREADY_EXISTS)
         (void)CloseHandle(named);
     else

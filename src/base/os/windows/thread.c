@@ -30,7 +30,7 @@ void gm_locale_free(struct gm_locale *locale)
     (void)locale;
 }
 
-struct gm_locale *gm_locale_host(void)
+struct gm_locale *gm_locale_global(void)
 {
     return &host_locale;
 }

@@ -40,7 +40,7 @@ static void text_widen(const char *text, wchar_t *out, size_t chars)
 
 /* Whether the point (x, y) is part of the icon: a mill wheel of radius 1, with a rim, a hub and
    eight paddles. */
-static bool wheel_covers(double x, double y)
+static bool is_inside_wheel_icon(double x, double y)
 {
     const double radius = sqrt(x * x + y * y);
     const double off_spoke = fmin(fmin(fabs(x), fabs(y)), fabs(fabs(x) - fabs(y)) / sqrt(2));
@@ -58,8 +58,8 @@ static HICON icon_draw(uint32_t color)
             for (int i = 0; i < SUBPIXELS * SUBPIXELS; i++) {
                 const int column = x * SUBPIXELS + i % SUBPIXELS,
                           row = y * SUBPIXELS + i / SUBPIXELS;
-                covered +=
-                    wheel_covers((2 * column + 1.0) / SAMPLES - 1, (2 * row + 1.0) / SAMPLES - 1);
+                covered += is_inside_wheel_icon((2 * column + 1.0) / SAMPLES - 1,
+                                                (2 * row + 1.0) / SAMPLES - 1);
             }
             pixels[y][x] = covered * 255 / (SUBPIXELS * SUBPIXELS) << 24 | color;
         }

@@ -18,8 +18,8 @@ enum { NOTE_BYTES_MAX = 4096 };
 
 /* ---- notes ---- */
 
-static enum gm_status note_write(const char *folder, const char *name, const char *about,
-                                 struct gm_error *err)
+static enum gm_status path_file_write(const char *folder, const char *name, const char *about,
+                                      struct gm_error *err)
 {
     char real[GM_PATH_MAX];
     GM_TRY(gm_path_resolve(about, real, err));
@@ -37,7 +37,7 @@ static enum gm_status note_write(const char *folder, const char *name, const cha
 }
 
 /* Reads the path in a note, or gives "" if there is no such note. */
-static void note_read(const char *folder, const char *name, char out[static NOTE_BYTES_MAX])
+static void path_file_read(const char *folder, const char *name, char out[static NOTE_BYTES_MAX])
 {
     char *path = gm_path_join(folder, name);
     struct gm_buf text;
@@ -62,7 +62,7 @@ enum gm_status gm_broker_way_back(const char *folder, enum gm_status status, str
     const bool is_named =
         /* An error about the database's contents does not name the file, so its path is added. */
         strstr(what, folder) != NULL;
-    note_read(folder, AT, backup);
+    path_file_read(folder, AT, backup);
     return gm_error_set(err, status,
                         "%s%s%.200s. gradmill broker restore %s %s restores the newest backup",
                         is_named ? "" : folder, is_named ? "" : "/state.db: ", what,
@@ -81,8 +81,8 @@ static enum gm_status target_lock(const char *folder, struct gm_file **lock, str
     return status == GM_BUSY ? gm_error_set(err, status, "%s: in use by a broker", folder) : status;
 }
 
-static enum gm_status state_put(struct gm_store *state, const char *folder, const atomic_bool *stop,
-                                struct gm_error *err)
+static enum gm_status state_database_copy(struct gm_store *state, const char *folder,
+                                          const atomic_bool *stop, struct gm_error *err)
 {
     char *path = gm_path_join(folder, "state.db");
     const enum gm_status status =
@@ -99,12 +99,12 @@ static char *log_path(const struct gm_backup *keep)
 
 /* ---- backup ---- */
 
-static enum gm_status target_claim(const struct gm_backup *keep, struct gm_error *err)
+static enum gm_status backup_folder_claim(const struct gm_backup *keep, struct gm_error *err)
 {
     char owner[NOTE_BYTES_MAX], real[GM_PATH_MAX];
     GM_TRY(gm_error_reword(err, gm_path_resolve(keep->folder, real, err), keep->folder,
                            "cannot open"));
-    note_read(keep->backup, OF, owner);
+    path_file_read(keep->backup, OF, owner);
     enum gm_status status = GM_OK;
     if (owner[0] != '\0' && strcmp(owner, real) != 0)
         status = gm_error_set(err, GM_EXISTS, "%s: holds the backup of %s: name another folder",
@@ -113,18 +113,18 @@ static enum gm_status target_claim(const struct gm_backup *keep, struct gm_error
         status = gm_error_set(err, GM_EXISTS,
                               "%s: not empty, and not a backup: name another folder", keep->backup);
     else if (owner[0] == '\0' && (status = gm_dir_make(keep->backup, 0700, err)) == GM_OK)
-        status = note_write(keep->backup, OF, keep->folder, err);
+        status = path_file_write(keep->backup, OF, keep->folder, err);
     return status;
 }
 
-static enum gm_status checkpoint_put(struct gm_link_tree *tree, const char *from, const char *to,
-                                     struct gm_error *err)
+static enum gm_status log_checkpoint_copy(struct gm_link_tree *tree, const char *from,
+                                          const char *to, struct gm_error *err)
 {
     char *there = gm_path_join(from, "log/public");
     char *here = gm_path_join(to, "log/public");
     enum gm_status status = there == NULL || here == NULL ? gm_error_no_memory(err) : GM_OK;
     if (status == GM_OK && gm_path_exists(there))
-        status = gm_link_tree_put(tree, there, here, "checkpoint", err);
+        status = gm_link_tree_file_copy(tree, there, here, "checkpoint", err);
     gm_mem_free(there);
     gm_mem_free(here);
     return status;
@@ -136,14 +136,14 @@ static enum gm_status snapshot_copy(const struct gm_snapshot *still, struct gm_b
     static const char *const parts[] = {"blobs", "fraud", "log"};
     struct gm_link_tree tree = {.stop = keep->stop};
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
-        GM_TRY(gm_link_tree_add(&tree, still->folder, keep->backup, parts[i], err));
-    GM_TRY(state_put(still->state, keep->backup, keep->stop, err));
-    GM_TRY(checkpoint_put(&tree, still->folder, keep->backup, err));
+        GM_TRY(gm_link_tree_path_add(&tree, still->folder, keep->backup, parts[i], err));
+    GM_TRY(state_database_copy(still->state, keep->backup, keep->stop, err));
+    GM_TRY(log_checkpoint_copy(&tree, still->folder, keep->backup, err));
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
         gm_link_tree_prune(still->folder, keep->backup, parts[i]);
     keep->file_count = tree.file_count;
     keep->size_bytes = tree.size_bytes;
-    return note_write(keep->folder, AT, keep->backup, err);
+    return path_file_write(keep->folder, AT, keep->backup, err);
 }
 
 enum gm_status gm_broker_backup(struct gm_backup *keep, struct gm_error *err)
@@ -151,7 +151,7 @@ enum gm_status gm_broker_backup(struct gm_backup *keep, struct gm_error *err)
     struct gm_snapshot still;
     struct gm_file *lock = NULL;
     char *log = log_path(keep);
-    enum gm_status status = log == NULL ? gm_error_no_memory(err) : target_claim(keep, err);
+    enum gm_status status = log == NULL ? gm_error_no_memory(err) : backup_folder_claim(keep, err);
     if (status == GM_OK)
         status = target_lock(keep->backup, &lock, err);
     if (status == GM_OK)
@@ -226,9 +226,9 @@ static enum gm_status log_restore(struct gm_link_tree *tree, const struct gm_bac
     if (status == GM_OK && gm_path_exists(from) && !gm_path_exists(key)) {
         status = gm_dir_make(to, 0755, err);
         if (status == GM_OK)
-            status = gm_link_tree_add(tree, from, to, "public", err);
+            status = gm_link_tree_path_add(tree, from, to, "public", err);
         if (status == GM_OK)
-            status = gm_link_tree_add(tree, from, to, "log.key", err);
+            status = gm_link_tree_path_add(tree, from, to, "log.key", err);
     }
     gm_mem_free(from);
     gm_mem_free(to);
@@ -244,7 +244,7 @@ static enum gm_status state_mark_restored(const char *folder, struct gm_error *e
         path != NULL ? gm_store_sqlite_open(path, &state, err) : gm_error_no_memory(err);
     gm_mem_free(path);
     if (status == GM_OK)
-        status = gm_broker_restored_mark(state, err);
+        status = gm_broker_restore_marker_write(state, err);
     gm_store_close(state);
     return status;
 }
@@ -254,14 +254,14 @@ static enum gm_status state_restore(struct gm_store *state, struct gm_backup *ke
 {
     struct gm_link_tree tree = {.stop = keep->stop, .replaces = true};
     GM_TRY(damaged_state_move(keep->folder, err));
-    GM_TRY(gm_link_tree_add(&tree, keep->backup, keep->folder, "blobs", err));
-    GM_TRY(gm_link_tree_add(&tree, keep->backup, keep->folder, "fraud", err));
+    GM_TRY(gm_link_tree_path_add(&tree, keep->backup, keep->folder, "blobs", err));
+    GM_TRY(gm_link_tree_path_add(&tree, keep->backup, keep->folder, "fraud", err));
     GM_TRY(log_restore(&tree, keep, err));
     gm_link_tree_prune(keep->backup, keep->folder, "blobs");
     keep->file_count = tree.file_count;
     keep->size_bytes = tree.size_bytes;
-    GM_TRY(state_put(state, keep->folder, keep->stop, err));
-    return note_write(keep->folder, AT, keep->backup, err);
+    GM_TRY(state_database_copy(state, keep->folder, keep->stop, err));
+    return path_file_write(keep->folder, AT, keep->backup, err);
 }
 
 static void damage_error_set(void *ctx, const char *text)

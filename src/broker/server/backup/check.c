@@ -123,8 +123,9 @@ static enum gm_status state_check(struct gm_store *state, struct gm_broker *brok
 
 /* ---- a dry run of the broker's start ---- */
 
-static enum gm_status start_check(struct gm_store *state, const struct gm_broker_config *rules,
-                                  struct gm_broker_health *health, struct gm_error *err)
+static enum gm_status broker_startup_check(struct gm_store *state,
+                                           const struct gm_broker_config *rules,
+                                           struct gm_broker_health *health, struct gm_error *err)
 {
     struct gm_error fault = {.text = ""};
     const enum gm_status status = gm_broker_dry_run(state, health->log_folder, rules, &fault);
@@ -267,7 +268,7 @@ static enum gm_status snapshot_check(const struct gm_snapshot *still,
     if (status == GM_OK && health->damage_count == 0)
         status = blobs_check(partition->blobs, partition->broker, stop, health, err);
     if (status == GM_OK && health->damage_count == 0)
-        status = start_check(still->state, &partition->config.rules, health, err);
+        status = broker_startup_check(still->state, &partition->config.rules, health, err);
     gm_broker_free(partition->broker);
     gm_key_wipe(&key);
     return status;

@@ -13,13 +13,13 @@ struct pair {
     char *from, *to;
 };
 
-static bool pair_make(struct pair *pair, const char *from, const char *to, const char *name)
+static bool path_pair_make(struct pair *pair, const char *from, const char *to, const char *name)
 {
     *pair = (struct pair){gm_path_join(from, name), gm_path_join(to, name)};
     return pair->from != NULL && pair->to != NULL;
 }
 
-static void pair_fini(struct pair *pair)
+static void path_pair_fini(struct pair *pair)
 {
     gm_mem_free(pair->from);
     gm_mem_free(pair->to);
@@ -114,7 +114,7 @@ static enum gm_status folder_add(struct gm_link_tree *tree, const struct pair *p
     for (size_t i = 0; i < entries.count && status == GM_OK; i++) {
         status = stop_check(tree, err);
         if (status == GM_OK && !is_unfinished(entries.names[i]))
-            status = gm_link_tree_add(tree, pair->from, pair->to, entries.names[i], err);
+            status = gm_link_tree_path_add(tree, pair->from, pair->to, entries.names[i], err);
     }
     gm_names_fini(&entries);
     if (status == GM_OK && tree->file_count > before) {
@@ -126,13 +126,13 @@ static enum gm_status folder_add(struct gm_link_tree *tree, const struct pair *p
     return status;
 }
 
-enum gm_status gm_link_tree_add(struct gm_link_tree *tree, const char *from, const char *to,
-                                const char *name, struct gm_error *err)
+enum gm_status gm_link_tree_path_add(struct gm_link_tree *tree, const char *from, const char *to,
+                                     const char *name, struct gm_error *err)
 {
     struct pair pair;
     struct gm_file_info info;
     enum gm_status status = GM_OK;
-    if (!pair_make(&pair, from, to, name))
+    if (!path_pair_make(&pair, from, to, name))
         status = gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", from);
     else if (gm_path_link_info(pair.from, &info, NULL) != GM_OK)
         tree->missed = true;
@@ -140,23 +140,23 @@ enum gm_status gm_link_tree_add(struct gm_link_tree *tree, const char *from, con
         status = folder_add(tree, &pair, info.mode, err);
     else if (info.kind == GM_KIND_FILE)
         status = file_add(tree, &pair, &info, err);
-    pair_fini(&pair);
+    path_pair_fini(&pair);
     return status;
 }
 
-enum gm_status gm_link_tree_put(struct gm_link_tree *tree, const char *from, const char *to,
-                                const char *name, struct gm_error *err)
+enum gm_status gm_link_tree_file_copy(struct gm_link_tree *tree, const char *from, const char *to,
+                                      const char *name, struct gm_error *err)
 {
     struct pair pair;
     struct gm_file_info info;
     enum gm_status status = GM_OK;
-    if (!pair_make(&pair, from, to, name))
+    if (!path_pair_make(&pair, from, to, name))
         status = gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", from);
     else if ((status = gm_path_link_info(pair.from, &info, err)) != GM_OK)
         status = gm_error_reword(err, status, pair.from, "cannot open");
     else
         status = file_copy(tree, &pair, info.mode, err);
-    pair_fini(&pair);
+    path_pair_fini(&pair);
     return status;
 }
 
@@ -164,7 +164,7 @@ void gm_link_tree_prune(const char *from, const char *to, const char *name)
 {
     struct pair pair;
     struct gm_names entries = {0};
-    if (pair_make(&pair, from, to, name) && gm_path_is_taken(pair.from)) {
+    if (path_pair_make(&pair, from, to, name) && gm_path_is_taken(pair.from)) {
         (void)gm_dir_list(pair.to, &entries, NULL);
     } else if (pair.from != NULL && pair.to != NULL) {
         gm_tree_remove(pair.to);
@@ -173,7 +173,7 @@ void gm_link_tree_prune(const char *from, const char *to, const char *name)
     for (size_t i = 0; i < entries.count; i++)
         gm_link_tree_prune(pair.from, pair.to, entries.names[i]);
     gm_names_fini(&entries);
-    pair_fini(&pair);
+    path_pair_fini(&pair);
 }
 
 bool gm_link_tree_is_empty(const char *path)

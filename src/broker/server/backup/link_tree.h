@@ -19,11 +19,11 @@ struct gm_link_tree {
 /* Copies FROM/NAME, a file or a whole folder, to TO/NAME, adding only the files that are not there
    yet, each atomically. Source files that are missing or still being written are skipped. Returns
    GM_CANCELLED if it was stopped. */
-enum gm_status gm_link_tree_add(struct gm_link_tree *tree, const char *from, const char *to,
-                                const char *name, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_link_tree_path_add(struct gm_link_tree *tree, const char *from, const char *to,
+                                     const char *name, struct gm_error *err) GM_MUST_USE;
 /* Copies the single file FROM/NAME to TO/NAME, replacing any that is there. */
-enum gm_status gm_link_tree_put(struct gm_link_tree *tree, const char *from, const char *to,
-                                const char *name, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_link_tree_file_copy(struct gm_link_tree *tree, const char *from, const char *to,
+                                      const char *name, struct gm_error *err) GM_MUST_USE;
 /* Removes the files under TO/NAME that do not exist under FROM/NAME. */
 void gm_link_tree_prune(const char *from, const char *to, const char *name);
 

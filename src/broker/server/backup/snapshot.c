@@ -20,13 +20,13 @@ static enum gm_status log_capture(const struct gm_snapshot *still, struct gm_lin
     else if (gm_path_exists(key)) { /* A broker that charges no price has no transparency log. */
         status = gm_dir_make(to, 0755, err);
         if (status == GM_OK)
-            status = gm_link_tree_put(tree, from, to, "checkpoint", err);
+            status = gm_link_tree_file_copy(tree, from, to, "checkpoint", err);
         for (tree->missed = true; status == GM_OK && tree->missed;) {
             tree->missed = false;
-            status = gm_link_tree_add(tree, log_folder, log, "public", err);
+            status = gm_link_tree_path_add(tree, log_folder, log, "public", err);
         }
         if (status == GM_OK)
-            status = gm_link_tree_add(tree, log_folder, log, "log.key", err);
+            status = gm_link_tree_path_add(tree, log_folder, log, "log.key", err);
     }
     gm_mem_free(key);
     gm_mem_free(from);
@@ -41,13 +41,14 @@ static enum gm_status database_capture(struct gm_snapshot *still, struct gm_link
                                        const char *folder, const char *path, struct gm_error *err)
 {
     struct gm_store *pause;
-    GM_TRY(gm_link_tree_add(tree, folder, still->folder, "blobs", err));
+    GM_TRY(gm_link_tree_path_add(tree, folder, still->folder, "blobs", err));
     GM_TRY(gm_store_sqlite_pause(path, &pause, err));
     enum gm_status status = gm_store_sqlite_look(path, &still->state, err);
     if (status == GM_OK)
-        status = gm_link_tree_add(tree, folder, still->folder, "blobs", err);
+        status = gm_link_tree_path_add(tree, folder, still->folder, "blobs", err);
     gm_store_close(pause);
-    return status == GM_OK ? gm_link_tree_add(tree, folder, still->folder, "fraud", err) : status;
+    return status == GM_OK ? gm_link_tree_path_add(tree, folder, still->folder, "fraud", err)
+                           : status;
 }
 
 static enum gm_status snapshot_fill(struct gm_snapshot *still, const char *folder,

@@ -53,9 +53,11 @@ static bool is_replaced(const struct gm_broker_bases *bases,
 
 /* Finds or creates the key's order for the manifest, or returns NULL if there is no room for it
    now. The caller holds bases->lock. */
-static struct gm_broker_base_order *order_get(struct gm_broker_bases *bases,
-                                              const struct gm_key_public *key, bool anonymous,
-                                              const struct gm_hash *manifest, uint64_t now_ms)
+static struct gm_broker_base_order *fetch_order_find_or_add(struct gm_broker_bases *bases,
+                                                            const struct gm_key_public *key,
+                                                            bool anonymous,
+                                                            const struct gm_hash *manifest,
+                                                            uint64_t now_ms)
 {
     struct gm_broker_base_order *free_order = NULL;
     size_t own_count = 0, anonymous_count = 0;
@@ -96,10 +98,10 @@ static const struct gm_broker_base_order *order_fetching_same_base(
 
 /* Reports an order's progress or outcome, and returns GM_OK also while it is unfinished. The caller
    holds bases->lock. */
-static enum gm_status order_poll(const struct gm_broker_bases *bases,
-                                 struct gm_broker_base_order *order, uint64_t now_ms,
-                                 struct gm_msg_base *out, char waits[static GM_WIRE_TEXT_MAX],
-                                 struct gm_error *err)
+static enum gm_status fetch_order_poll(const struct gm_broker_bases *bases,
+                                       struct gm_broker_base_order *order, uint64_t now_ms,
+                                       struct gm_msg_base *out, char waits[static GM_WIRE_TEXT_MAX],
+                                       struct gm_error *err)
 {
     const struct gm_broker_base_order *lead = order_fetching_same_base(bases, order);
     if (lead != order)
@@ -162,9 +164,11 @@ void gm_broker_base_serve(struct gm_broker_runner *runner, struct gm_request *re
     } else {
         const uint64_t now_ms = gm_broker_now_ms();
         (void)pthread_mutex_lock(&bases->lock);
-        status = order_poll(
-            bases, order_get(bases, key, gm_request_is_anonymous(request), &manifest, now_ms),
-            now_ms, &reply.base, waits, &err);
+        status =
+            fetch_order_poll(bases,
+                             fetch_order_find_or_add(bases, key, gm_request_is_anonymous(request),
+                                                     &manifest, now_ms),
+                             now_ms, &reply.base, waits, &err);
         (void)pthread_mutex_unlock(&bases->lock);
     }
     if (status == GM_OK)
@@ -187,8 +191,8 @@ struct work {
     size_t held_count;
 };
 
-static enum gm_status fetch_charge(const struct work *work, uint64_t size_bytes,
-                                   struct gm_error *err)
+static enum gm_status fetch_quota_charge(const struct work *work, uint64_t size_bytes,
+                                         struct gm_error *err)
 {
     struct gm_broker_runner *runner = work->runner;
     (void)pthread_mutex_lock(&runner->core);
@@ -205,7 +209,7 @@ static enum gm_status download_admit(void *ctx, uint64_t download_bytes, uint64_
     char size[GM_TEXT_SIZE_CHARS];
     if (download_bytes == 0)
         return GM_OK;
-    GM_TRY(fetch_charge(work, download_bytes, err));
+    GM_TRY(fetch_quota_charge(work, download_bytes, err));
     (void)pthread_mutex_lock(&work->runner->bases.lock);
     work->order->download_bytes = begun_bytes + download_bytes;
     work->order->received_bytes = begun_bytes;
@@ -223,7 +227,7 @@ static enum gm_status cache_admit(void *ctx, uint64_t size_bytes, struct gm_erro
 {
     struct work *work = ctx;
     char size[GM_TEXT_SIZE_CHARS];
-    GM_TRY(fetch_charge(work, size_bytes, err));
+    GM_TRY(fetch_quota_charge(work, size_bytes, err));
     (void)pthread_mutex_lock(&work->runner->bases.lock);
     work->order->download_bytes = work->order->received_bytes = size_bytes;
     (void)pthread_mutex_unlock(&work->runner->bases.lock);
@@ -245,7 +249,7 @@ static void download_received(void *ctx, uint64_t size_bytes)
     gm_meter_download_await(&bases->meter, size_bytes, &work->runner->stopped);
 }
 
-static void download_waits(void *ctx, const char *why)
+static void download_wait_report(void *ctx, const char *why)
 {
     struct work *work = ctx;
     gm_log(work->runner->config.log, GM_LOG_INFO, "%s", why);
@@ -265,13 +269,13 @@ static bool is_stopped(void *ctx)
     return abandoned || atomic_load(&work->runner->stopped);
 }
 
-static bool is_wanted(void *ctx, const struct gm_hash *root)
+static bool blob_needs_fetching(void *ctx, const struct gm_hash *root)
 {
     const struct work *work = ctx;
     return !work->known || !gm_blob_store_has(work->runner->blobs, root, NULL);
 }
 
-static enum gm_status blob_keep(void *ctx, const struct gm_hash *root, struct gm_error *err)
+static enum gm_status held_blob_record(void *ctx, const struct gm_hash *root, struct gm_error *err)
 {
     struct work *work = ctx;
     (void)err;
@@ -326,7 +330,7 @@ static bool derived_blobs_hold(struct work *work)
         const struct gm_hash *root = &work->manifest.tensors[i].root;
         if (gm_blob_store_hold(work->runner->blobs, root))
             work->held[work->held_count++] = *root;
-        whole = whole && !is_wanted(work, root);
+        whole = whole && !blob_needs_fetching(work, root);
     }
     return whole;
 }
@@ -337,10 +341,10 @@ static enum gm_status base_derive(struct work *work, struct gm_error *err)
                                           .admit = download_admit,
                                           .reuse = cache_admit,
                                           .received = download_received,
-                                          .waits = download_waits,
+                                          .waits = download_wait_report,
                                           .stopped = is_stopped,
-                                          .wanted = is_wanted,
-                                          .keep = blob_keep};
+                                          .wanted = blob_needs_fetching,
+                                          .keep = held_blob_record};
     char hex[GM_HASH_HEX_SIZE];
     const int chars =
         snprintf(work->record, sizeof work->record, "%s/hub/derived", work->runner->config.folder);
@@ -353,7 +357,7 @@ static enum gm_status base_derive(struct work *work, struct gm_error *err)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     GM_TRY(tensors_stage(work, false, err));
     if (!derived_blobs_hold(work)) {
-        GM_TRY(fetch_charge(work, ORDER_BYTES, err));
+        GM_TRY(fetch_quota_charge(work, ORDER_BYTES, err));
         GM_TRY(gm_derive(&work->runner->bases.deriver, &work->order->manifest, &work->manifest,
                          UINT64_MAX, &calls, err));
         GM_TRY(gm_file_write(work->record, 0600, (struct gm_bytes){NULL, 0}, err));
@@ -361,7 +365,7 @@ static enum gm_status base_derive(struct work *work, struct gm_error *err)
     return tensors_stage(work, true, err);
 }
 
-static void order_run(struct gm_broker_runner *runner, struct gm_broker_base_order *order)
+static void fetch_order_run(struct gm_broker_runner *runner, struct gm_broker_base_order *order)
 {
     struct work work = {.runner = runner, .order = order};
     struct gm_error outcome = {.text = ""};
@@ -384,7 +388,7 @@ static void order_run(struct gm_broker_runner *runner, struct gm_broker_base_ord
 }
 
 /* Marks the longest-waiting order as running and returns it, or NULL if none is waiting. */
-static struct gm_broker_base_order *order_take(struct gm_broker_bases *bases)
+static struct gm_broker_base_order *next_fetch_order_start(struct gm_broker_bases *bases)
 {
     struct gm_broker_base_order *next = NULL;
     (void)pthread_mutex_lock(&bases->lock);
@@ -412,9 +416,9 @@ void *gm_broker_base_thread(void *context)
     const struct gm_hub_source hub = {.endpoint = runner->config.hub, .folder = folder};
     gm_deriver_init(&bases->deriver, hub, runner->blobs, gm_broker_now_ms());
     while (!atomic_load(&runner->stopped)) {
-        struct gm_broker_base_order *order = order_take(bases);
+        struct gm_broker_base_order *order = next_fetch_order_start(bases);
         if (order != NULL) {
-            order_run(runner, order);
+            fetch_order_run(runner, order);
             bases->deriver.used_ms = gm_broker_now_ms();
         } else {
             gm_deriver_expire(&bases->deriver, gm_broker_now_ms());

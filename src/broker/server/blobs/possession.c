@@ -22,9 +22,9 @@ static enum gm_status unannounced_error(struct gm_error *err)
 }
 
 /* Records that the peer has uploaded the whole blob. */
-static enum gm_status uploaded_note(struct gm_broker_runner *runner, struct gm_request *request,
-                                    const struct gm_hash *root, uint64_t size_bytes,
-                                    struct gm_error *err)
+static enum gm_status finished_upload_record(struct gm_broker_runner *runner,
+                                             struct gm_request *request, const struct gm_hash *root,
+                                             uint64_t size_bytes, struct gm_error *err)
 {
     struct gm_broker_wait wait;
     (void)pthread_mutex_lock(&runner->core);
@@ -51,7 +51,7 @@ static enum gm_status unproven_pieces_request(const struct gm_uploader *uploader
     for (uint64_t i = 0; i < count; i++) {
         uint8_t *bits = &missing->data[i / 8];
         const uint8_t bit = (uint8_t)(1u << (i % 8));
-        if ((*bits & bit) != 0 || gm_uploader_uploaded(uploader, i))
+        if ((*bits & bit) != 0 || gm_uploader_has_piece(uploader, i))
             continue;
         if (!can_prove)
             *bits |= bit;
@@ -86,7 +86,7 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
         status = unproven_pieces_request(uploader, can_prove, missing, nonce);
     (void)pthread_mutex_unlock(&runner->arriving);
     return status == GM_OK && left == 0
-               ? uploaded_note(runner, request, &root, begin->size_bytes, err)
+               ? finished_upload_record(runner, request, &root, begin->size_bytes, err)
                : status;
 }
 
@@ -150,7 +150,7 @@ enum gm_status gm_broker_possession_piece(struct gm_broker_runner *runner,
     /* This key's announcement may have expired while another key's upload kept the blob open. */
     if (!counts && is_upload_awaited(runner, request, &root))
         return unannounced_error(err);
-    return left == 0 ? uploaded_note(runner, request, &root, size_bytes, err) : GM_OK;
+    return left == 0 ? finished_upload_record(runner, request, &root, size_bytes, err) : GM_OK;
 }
 
 /* ---- proofs of possession ---- */
@@ -209,5 +209,5 @@ enum gm_status gm_broker_possession_show(struct gm_broker_runner *runner,
         uploader->used_ms = gm_broker_now_ms();
     }
     (void)pthread_mutex_unlock(&runner->arriving);
-    return left == 0 ? uploaded_note(runner, request, &root, copy.size_bytes, err) : GM_OK;
+    return left == 0 ? finished_upload_record(runner, request, &root, copy.size_bytes, err) : GM_OK;
 }

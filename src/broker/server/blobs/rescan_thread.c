@@ -19,7 +19,7 @@ static bool is_rescan_needed(struct gm_broker_runner *runner)
     return wanted;
 }
 
-static void blobs_seek(struct gm_broker_runner *runner, bool bucket)
+static void missing_blobs_search(struct gm_broker_runner *runner, bool bucket)
 {
     struct gm_error err = {.text = ""};
     if (bucket && gm_s3_mirror_fetch(runner->mirror, &runner->stopped, &err) != GM_OK)
@@ -40,7 +40,7 @@ void *gm_broker_rescan_thread(void *context)
         const uint64_t began_ms = gm_broker_now_ms();
         const bool bucket = runner->mirror != NULL && began_ms >= bucket_ms;
         if (is_rescan_needed(runner))
-            blobs_seek(runner, bucket);
+            missing_blobs_search(runner, bucket);
         const uint64_t now_ms = gm_broker_now_ms();
         if (bucket)
             bucket_ms = now_ms + BUCKET_EVERY_MS;

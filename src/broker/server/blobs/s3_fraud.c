@@ -8,8 +8,8 @@
 
 enum { FILES_AT_ONCE = 64, URL_SIZE = 400 };
 
-enum gm_status gm_s3_fraud_open(struct gm_s3_fraud *proofs, const char *url, const char *folder,
-                                struct gm_error *err)
+enum gm_status gm_s3_fraud_proofs_open(struct gm_s3_fraud *proofs, const char *url,
+                                       const char *folder, struct gm_error *err)
 {
     char beside[URL_SIZE];
     size_t chars = strlen(url);
@@ -22,7 +22,7 @@ enum gm_status gm_s3_fraud_open(struct gm_s3_fraud *proofs, const char *url, con
     return gm_bucket_open(beside, &proofs->bucket, err);
 }
 
-void gm_s3_fraud_close(struct gm_s3_fraud *proofs)
+void gm_s3_fraud_proofs_close(struct gm_s3_fraud *proofs)
 {
     gm_bucket_close(proofs->bucket);
     gm_mem_free(proofs->folder);

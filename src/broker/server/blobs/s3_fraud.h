@@ -14,10 +14,10 @@ struct gm_s3_fraud {
 };
 
 /* `url` is where the bucket keeps the blobs, and the proofs go in its subfolder "fraud". Call
-   gm_s3_fraud_close afterwards, even if this fails. */
-enum gm_status gm_s3_fraud_open(struct gm_s3_fraud *proofs, const char *url, const char *folder,
-                                struct gm_error *err) GM_MUST_USE;
-void gm_s3_fraud_close(struct gm_s3_fraud *proofs); /* The struct may be all zeros. */
+   gm_s3_fraud_proofs_close afterwards, even if this fails. */
+enum gm_status gm_s3_fraud_proofs_open(struct gm_s3_fraud *proofs, const char *url,
+                                       const char *folder, struct gm_error *err) GM_MUST_USE;
+void gm_s3_fraud_proofs_close(struct gm_s3_fraud *proofs); /* The struct may be all zeros. */
 /* Uploads the local folder's new proofs to the bucket. The first call also downloads the proofs
    that other brokers have put there. */
 enum gm_status gm_s3_fraud_sync(struct gm_s3_fraud *proofs, struct gm_error *err) GM_MUST_USE;

@@ -47,7 +47,7 @@ enum gm_status gm_s3_mirror_open(const struct gm_s3_mirror_config *config,
     if (status == GM_OK && mirror->shared)
         status = gm_bucket_public_origin_set(mirror->bucket, config->origin, err);
     if (status == GM_OK && config->proofs != NULL)
-        status = gm_s3_fraud_open(&mirror->proofs, config->url, config->proofs, err);
+        status = gm_s3_fraud_proofs_open(&mirror->proofs, config->url, config->proofs, err);
     if (status != GM_OK) {
         gm_s3_mirror_close(mirror);
         return status;
@@ -61,7 +61,7 @@ void gm_s3_mirror_close(struct gm_s3_mirror *mirror)
     if (mirror == NULL)
         return;
     gm_bucket_close(mirror->bucket);
-    gm_s3_fraud_close(&mirror->proofs);
+    gm_s3_fraud_proofs_close(&mirror->proofs);
     (void)pthread_mutex_destroy(&mirror->work);
     (void)pthread_mutex_destroy(&mirror->lock);
     gm_mem_free(mirror->there.all);
@@ -91,7 +91,7 @@ static enum gm_status object_compare_with_local(void *ctx, const char *name, uin
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "not enough memory");
 }
 
-static enum gm_status missing_get(const struct look *look, struct gm_error *err)
+static enum gm_status missing_files_download(const struct look *look, struct gm_error *err)
 {
     const struct gm_file_names *missing = &look->missing;
     for (size_t i = 0; i < missing->count;) {
@@ -125,7 +125,7 @@ enum gm_status gm_s3_mirror_pull(struct gm_s3_mirror *mirror, struct gm_error *e
     struct look look = {.mirror = mirror};
     enum gm_status status = gm_bucket_list(mirror->bucket, object_compare_with_local, &look, err);
     if (status == GM_OK)
-        status = missing_get(&look, err);
+        status = missing_files_download(&look, err);
     if (status == GM_OK) {
         gm_file_names_sort(&look.there);
         removed_files_delete(&look);
@@ -206,8 +206,8 @@ static void deletions_cancel(struct gm_s3_mirror *mirror, const char *const *nam
     (void)pthread_mutex_unlock(&mirror->lock);
 }
 
-static enum gm_status files_put(void *ctx, const char *const *names, size_t count,
-                                struct gm_error *err)
+static enum gm_status files_upload(void *ctx, const char *const *names, size_t count,
+                                   struct gm_error *err)
 {
     struct gm_s3_mirror *mirror = ctx;
     (void)pthread_mutex_lock(&mirror->work);
@@ -221,7 +221,7 @@ static enum gm_status files_put(void *ctx, const char *const *names, size_t coun
 
 void gm_s3_mirror_follow(struct gm_s3_mirror *mirror, struct gm_blob_store *store)
 {
-    const struct gm_blob_mirror follower = {mirror, bucket_has, files_put, deletion_queue};
+    const struct gm_blob_mirror follower = {mirror, bucket_has, files_upload, deletion_queue};
     gm_blob_store_mirror(store, &follower);
 }
 

@@ -40,7 +40,7 @@ struct gm_uploader *gm_uploader_find(struct gm_uploaders *uploaders,
 
 /* Evicts the oldest finished upload, which is kept only to answer repeated requests. Returns false
    if all are unfinished. */
-static bool finished_drop(struct gm_uploaders *uploaders)
+static bool oldest_finished_upload_evict(struct gm_uploaders *uploaders)
 {
     struct gm_uploader *oldest = NULL;
     for (size_t i = 0; i < uploaders->count; i++) {
@@ -77,7 +77,7 @@ enum gm_status gm_uploader_begin(struct gm_uploaders *uploaders, const struct gm
         unfinished += uploaders->list[i].anonymous && uploaders->list[i].left > 0;
     if (unfinished >= gm_broker_anonymous_share(GM_UPLOADERS_MAX))
         return gm_error_set(err, GM_BUSY, GM_UPLOADS_SHARED_TEXT);
-    if (uploaders->count == GM_UPLOADERS_MAX && !finished_drop(uploaders))
+    if (uploaders->count == GM_UPLOADERS_MAX && !oldest_finished_upload_evict(uploaders))
         return gm_error_set(err, GM_BUSY, "%d blobs are being uploaded already", GM_UPLOADERS_MAX);
     next.uploaded = gm_mem_new((size_t)(next.left / 8 + 1), 1);
     next.values = value_count == 0 ? NULL : gm_mem_new(value_count, sizeof *values);
@@ -93,14 +93,14 @@ enum gm_status gm_uploader_begin(struct gm_uploaders *uploaders, const struct gm
     return GM_OK;
 }
 
-bool gm_uploader_uploaded(const struct gm_uploader *uploader, uint64_t index)
+bool gm_uploader_has_piece(const struct gm_uploader *uploader, uint64_t index)
 {
     return (uploader->uploaded[index / 8] >> (index % 8) & 1) != 0;
 }
 
 void gm_uploader_piece_mark(struct gm_uploader *uploader, uint64_t index)
 {
-    if (gm_uploader_uploaded(uploader, index))
+    if (gm_uploader_has_piece(uploader, index))
         return;
     uploader->uploaded[index / 8] |= (uint8_t)(1u << (index % 8));
     uploader->left--;

@@ -43,6 +43,6 @@ struct gm_uploader *gm_uploader_find(struct gm_uploaders *uploaders,
 
 /* Records that the key has uploaded the piece, or has proved that it holds it. */
 void gm_uploader_piece_mark(struct gm_uploader *uploader, uint64_t index);
-bool gm_uploader_uploaded(const struct gm_uploader *uploader, uint64_t index);
+bool gm_uploader_has_piece(const struct gm_uploader *uploader, uint64_t index);
 
 #endif

@@ -37,9 +37,9 @@ static enum gm_status request_visit(void *ctx, const struct gm_entry *entry, str
 
 /* Replays the operator's credit request. The broker recognizes by the request's id whether it has
    already carried it out. */
-static enum gm_status request_repeat(struct gm_broker_runner *runner,
-                                     const struct gm_message *message, bool *done,
-                                     struct gm_error *err)
+static enum gm_status credit_request_replay(struct gm_broker_runner *runner,
+                                            const struct gm_message *message, bool *done,
+                                            struct gm_error *err)
 {
     struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
                                     .now = gm_broker_time_now(),
@@ -68,7 +68,7 @@ static enum gm_status credit_restore(struct gm_broker_runner *runner, struct gm_
     char hex[GM_KEY_HEX_SIZE], credits[GM_TEXT_CREDITS_CHARS];
     const bool out = posting->kind == GM_POSTING_DEBIT;
     const struct gm_posting_move *move = &posting->moves[0];
-    const struct gm_bytes party = gm_account_party(out ? &move->from : &move->to);
+    const struct gm_bytes party = gm_account_owner_id(out ? &move->from : &move->to);
     /* The broker's own key stands for the operator's account. */
     struct gm_key_public key = runner->config.rules.key->public_key;
     struct gm_message message = {
@@ -83,7 +83,7 @@ static enum gm_status credit_restore(struct gm_broker_runner *runner, struct gm_
     /* Looks up the request behind the posting. A transfer between partitions has none. */
     GM_TRY(gm_store_get(copy, gm_broker_order_key(posting->number), request_visit, &message, err));
     if (message.type == GM_MESSAGE_CREDIT)
-        GM_TRY(request_repeat(runner, &message, &done, err));
+        GM_TRY(credit_request_replay(runner, &message, &done, err));
     gm_log(runner->config.log, done ? GM_LOG_WARN : GM_LOG_ERROR,
            "lost entry %" PRIu64 ", a %s of %s for key %s, %s", posting->number,
            gm_posting_kind_name(posting->kind), gm_text_from_credits(credits, move->nano),

@@ -18,7 +18,7 @@ bool gm_broker_kind_is_ledger(enum gm_entry_kind kind)
            (kind >= GM_ENTRY_ACCOUNT && kind <= GM_ENTRY_MAIL && kind != GM_ENTRY_CURVE);
 }
 
-enum gm_status gm_broker_log_leaf(struct gm_bytes entry, struct gm_buf *out)
+enum gm_status gm_broker_log_leaf_encode(struct gm_bytes entry, struct gm_buf *out)
 {
     if (gm_token_kind_of(entry) == GM_TOKEN_POSTING) {
         const struct gm_hash hash = gm_sha256(&entry, 1);
@@ -82,7 +82,7 @@ static enum gm_status ledger_entry_queue(void *ctx, const struct gm_entry *entry
     GM_TRY(gm_posting_token_open(&posting, entry->value, err));
     for (uint32_t i = 0; i < 2 * posting.move_count; i++) {
         const struct gm_posting_move *move = &posting.moves[i / 2];
-        const struct gm_bytes party = gm_account_party(i % 2 == 0 ? &move->from : &move->to);
+        const struct gm_bytes party = gm_account_owner_id(i % 2 == 0 ? &move->from : &move->to);
         const struct gm_entry mention = {.key = gm_broker_mention_key(party, posting.number)};
         GM_TRY(entry_load(ctx, &mention, err));
     }
@@ -133,7 +133,7 @@ static enum gm_status state_copy(struct gm_store *from, struct load *load, bool 
 
 /* Queues a marker that tells the broker how many ledger entries its jobs already reflect. An
    existing marker keeps its value. */
-static enum gm_status restored_mark(struct load *load, uint64_t next, struct gm_error *err)
+static enum gm_status restore_marker_queue(struct load *load, uint64_t next, struct gm_error *err)
 {
     const struct gm_entry_key key = {.kind = GM_ENTRY_RESTORED};
     const struct gm_entry_key after = {.kind = GM_ENTRY_RESTORED + 1};
@@ -150,13 +150,13 @@ static enum gm_status restored_mark(struct load *load, uint64_t next, struct gm_
     return status;
 }
 
-enum gm_status gm_broker_restored_mark(struct gm_store *store, struct gm_error *err)
+enum gm_status gm_broker_restore_marker_write(struct gm_store *store, struct gm_error *err)
 {
     struct load load = {.to = store};
     uint64_t next;
     GM_TRY(gm_broker_ledger_next(store, &next, err));
     gm_broker_out_init(&load.out);
-    enum gm_status status = restored_mark(&load, next, err);
+    enum gm_status status = restore_marker_queue(&load, next, err);
     if (status == GM_OK)
         status = batch_commit(&load, err);
     gm_broker_out_fini(&load.out);
@@ -184,7 +184,7 @@ enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to,
     gm_broker_out_init(&load.out);
     enum gm_status status = log_copy(from, &load, next, end, err);
     if (status == GM_OK && restores)
-        status = restored_mark(&load, next, err);
+        status = restore_marker_queue(&load, next, err);
     if (status == GM_OK)
         status = entry_load(&load, &revision, err);
     if (status == GM_OK)

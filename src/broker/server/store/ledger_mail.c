@@ -29,7 +29,8 @@ static enum gm_status counts_read(struct gm_store *store, uint32_t partition,
     return gm_store_range(store, &first, &end, counts_visit, out, err);
 }
 
-static enum gm_status message_keep(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status message_entry_copy(void *ctx, const struct gm_entry *entry,
+                                         struct gm_error *err)
 {
     const struct merge *merge = ctx;
     (void)err;
@@ -67,7 +68,7 @@ static enum gm_status partition_merge(struct gm_store *copy, struct gm_store *st
     if (stored.sent <= merge->counts.gone)
         return GM_OK;
     merge->counts.sent = gm_u64_max(sent, stored.sent);
-    GM_TRY(messages_visit(store, sent, stored.sent, message_keep, merge, err));
+    GM_TRY(messages_visit(store, sent, stored.sent, message_entry_copy, merge, err));
     GM_TRY(messages_visit(copy, merge->counts.gone, stored.sent, message_resend, merge, err));
     struct gm_buf value;
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);

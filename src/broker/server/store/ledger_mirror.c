@@ -30,7 +30,7 @@ static void entry_append(struct gm_buf *out, const struct gm_entry *entry)
         gm_buf_append(out, entry->value.data, entry->value.size_bytes);
 }
 
-static struct gm_entry entry_take(const uint8_t **at)
+static struct gm_entry entry_decode_next(const uint8_t **at)
 {
     uint32_t sizes[3];
     memcpy(sizes, *at, sizeof sizes);
@@ -59,7 +59,7 @@ static enum gm_status log_leaf_append(void *ctx, const struct gm_entry *entry, s
             err, GM_INTERNAL,
             "entries are missing in ledger.db: restart the broker, and it copies them");
     gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
-    const enum gm_status status = gm_broker_log_leaf(entry->value, &leaf);
+    const enum gm_status status = gm_broker_log_leaf_encode(entry->value, &leaf);
     if (status == GM_OK)
         gm_tlog_writer_add(writer, gm_buf_view(&leaf));
     gm_buf_fini(&leaf);
@@ -83,7 +83,7 @@ static enum gm_status leaf_hash_compute(void *ctx, const struct gm_entry *entry,
     struct gm_buf leaf;
     (void)err;
     gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
-    const enum gm_status status = gm_broker_log_leaf(entry->value, &leaf);
+    const enum gm_status status = gm_broker_log_leaf_encode(entry->value, &leaf);
     *(struct gm_hash *)ctx = gm_merkle_leaf(gm_buf_view(&leaf));
     gm_buf_fini(&leaf);
     return status;
@@ -135,13 +135,13 @@ static enum gm_status entries_store(struct gm_broker_ledger_mirror *second,
     if (buf->size_bytes == 0)
         return GM_OK;
     for (const uint8_t *at = buf->data; at < buf->data + buf->size_bytes; count++)
-        (void)entry_take(&at);
+        (void)entry_decode_next(&at);
     struct gm_entry *entries = gm_mem_new(count, sizeof *entries);
     if (entries == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for the ledger's copy");
     const uint8_t *at = buf->data;
     for (size_t i = 0; i < count; i++)
-        entries[i] = entry_take(&at);
+        entries[i] = entry_decode_next(&at);
     const enum gm_status status = gm_store_apply(second->store, entries, count, err);
     gm_mem_free(entries);
     return status;
@@ -167,8 +167,8 @@ static enum gm_status batch_write(struct gm_broker_ledger_mirror *second, struct
 
 /* Waits for queued entries and moves them to `batch`. Returns true if the mirror is closing. *syncs
    counts the sync requests that the previous batch has served, and is updated for this one. */
-static bool batch_take(struct gm_broker_ledger_mirror *second, struct gm_buf *batch,
-                       uint64_t wait_ms, uint64_t *syncs)
+static bool queued_entries_await(struct gm_broker_ledger_mirror *second, struct gm_buf *batch,
+                                 uint64_t wait_ms, uint64_t *syncs)
 {
     struct timespec until;
     gm_clock_deadline(&until, wait_ms);
@@ -197,7 +197,7 @@ static void *mirror_thread(void *context)
     gm_buf_init(&batch, SIZE_MAX);
     for (bool last = false; !last;) {
         struct gm_error err = {.text = ""};
-        last = batch_take(second, &batch, wait_ms, &syncs);
+        last = queued_entries_await(second, &batch, wait_ms, &syncs);
         if (batch.size_bytes == 0 && second->writer != NULL)
             continue;
         const bool fails = batch_write(second, &batch, &err) != GM_OK;

@@ -55,7 +55,8 @@ enum gm_status gm_broker_mail_merge(struct gm_store *copy, struct gm_store *stor
                                     struct gm_broker_out *out, struct gm_error *err) GM_MUST_USE;
 /* Marks the store as restored from a backup, so that its broker knows this even if no ledger entry
    was lost. */
-enum gm_status gm_broker_restored_mark(struct gm_store *store, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_broker_restore_marker_write(struct gm_store *store,
+                                              struct gm_error *err) GM_MUST_USE;
 /* Merges the bans of two stores that may have diverged, since either may later replace the other.
    Each key that only one of them bans is recorded in `store`, whose broker bans it on its first
    event. *noted is set if there was such a key. */
@@ -86,6 +87,6 @@ enum gm_status gm_broker_ledger_query(void *store, struct gm_bytes party, uint64
 bool gm_broker_kind_is_ledger(enum gm_entry_kind kind);
 /* Appends the transparency log's leaf for a ledger entry: the hash for a posting, and the entry
    itself for any other kind. */
-enum gm_status gm_broker_log_leaf(struct gm_bytes entry, struct gm_buf *out) GM_MUST_USE;
+enum gm_status gm_broker_log_leaf_encode(struct gm_bytes entry, struct gm_buf *out) GM_MUST_USE;
 
 #endif

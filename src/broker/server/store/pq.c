@@ -73,7 +73,7 @@ static enum gm_status failure_status(const char *state)
 }
 
 /* Frees the result and returns its status. Closes the connection if it was lost. */
-static enum gm_status result_end(struct gm_pq *pq, void *result, struct gm_error *err)
+static enum gm_status result_check_and_free(struct gm_pq *pq, void *result, struct gm_error *err)
 {
     const int kind = pq->PQresultStatus(result);
     enum gm_status status = GM_OK;
@@ -221,7 +221,7 @@ enum gm_status gm_pq_run(struct gm_pq *pq, const char *sql, int64_t *out, int co
     const bool none = count > 0 && pq->PQntuples(result) == 0;
     for (int i = 0; i < count && !none; i++)
         out[i] = strtoll(pq->PQgetvalue(result, 0, i), NULL, 10);
-    GM_TRY(result_end(pq, result, err));
+    GM_TRY(result_check_and_free(pq, result, err));
     return none ? gm_error_set(err, GM_NOT_FOUND, "postgres: there is no such row") : GM_OK;
 }
 
@@ -230,13 +230,14 @@ enum gm_status gm_pq_run_text(struct gm_pq *pq, const char *sql, char *out, size
 {
     void *result = result_last(pq, pq->PQsendQuery(pq->line, sql));
     (void)snprintf(out, size, "%s", pq->PQntuples(result) > 0 ? pq->PQgetvalue(result, 0, 0) : "");
-    return result_end(pq, result, err);
+    return result_check_and_free(pq, result, err);
 }
 
 enum gm_status gm_pq_prepare(struct gm_pq *pq, const char *name, const char *sql,
                              struct gm_error *err)
 {
-    return result_end(pq, result_last(pq, pq->PQsendPrepare(pq->line, name, sql, 0, NULL)), err);
+    return result_check_and_free(
+        pq, result_last(pq, pq->PQsendPrepare(pq->line, name, sql, 0, NULL)), err);
 }
 
 static bool statement_send(struct gm_pq *pq, const char *name, const struct gm_pq_value *values,
@@ -266,7 +267,8 @@ enum gm_status gm_pq_prepared_query(struct gm_pq *pq, const char *name,
     while (pq->line != NULL && (result = result_next(pq)) != NULL) {
         if (status == GM_OK && pq->PQresultStatus(result) == RESULT_SINGLE_TUPLE)
             status = visit(ctx, pq, result, err);
-        const enum gm_status ended = result_end(pq, result, status == GM_OK ? err : NULL);
+        const enum gm_status ended =
+            result_check_and_free(pq, result, status == GM_OK ? err : NULL);
         if (status == GM_OK)
             status = ended;
     }
@@ -300,18 +302,19 @@ enum gm_status gm_pq_entry(const struct gm_pq *pq, const void *row, struct gm_en
 
 /* ---- pipelined transactions ---- */
 
-enum gm_status gm_pq_begin(struct gm_pq *pq, struct gm_error *err)
+enum gm_status gm_pq_pipeline_begin(struct gm_pq *pq, struct gm_error *err)
 {
     return pq->PQenterPipelineMode(pq->line) == 1 ? GM_OK : connection_fail(pq, err);
 }
 
 /* Reads the pending results and returns the first failure, after which the server skips the rest of
    the transaction. */
-static enum gm_status results_take(struct gm_pq *pq, struct gm_error *err)
+static enum gm_status pending_results_drain(struct gm_pq *pq, struct gm_error *err)
 {
     enum gm_status status = GM_OK;
     while (pq->line != NULL && pq->sent > 0) {
-        const enum gm_status one = result_end(pq, result_next(pq), status == GM_OK ? err : NULL);
+        const enum gm_status one =
+            result_check_and_free(pq, result_next(pq), status == GM_OK ? err : NULL);
         if (status == GM_OK)
             status = one;
         if (pq->line == NULL)
@@ -322,8 +325,9 @@ static enum gm_status results_take(struct gm_pq *pq, struct gm_error *err)
     return status;
 }
 
-enum gm_status gm_pq_put(struct gm_pq *pq, const char *name, const struct gm_pq_value *values,
-                         int count, struct gm_error *err)
+enum gm_status gm_pq_pipeline_send(struct gm_pq *pq, const char *name,
+                                   const struct gm_pq_value *values, int count,
+                                   struct gm_error *err)
 {
     if (!statement_send(pq, name, values, count))
         return connection_fail(pq, err);
@@ -331,10 +335,10 @@ enum gm_status gm_pq_put(struct gm_pq *pq, const char *name, const struct gm_pq_
         return GM_OK;
     if (pq->PQsendFlushRequest(pq->line) != 1 || pq->PQflush(pq->line) < 0)
         return connection_fail(pq, err);
-    return results_take(pq, err);
+    return pending_results_drain(pq, err);
 }
 
-enum gm_status gm_pq_end(struct gm_pq *pq, bool *unknown, struct gm_error *err)
+enum gm_status gm_pq_pipeline_end(struct gm_pq *pq, bool *unknown, struct gm_error *err)
 {
     *unknown = false;
     if (pq->line == NULL) /* The connection was lost before the commit, so nothing was applied. */
@@ -343,7 +347,7 @@ enum gm_status gm_pq_end(struct gm_pq *pq, bool *unknown, struct gm_error *err)
         *unknown = true;
         return connection_fail(pq, err);
     }
-    enum gm_status status = results_take(pq, err);
+    enum gm_status status = pending_results_drain(pq, err);
     void *result = pq->line == NULL ? NULL : result_next(pq);
     const bool whole = result != NULL && pq->PQresultStatus(result) == RESULT_PIPELINE_SYNC;
     if (result != NULL)

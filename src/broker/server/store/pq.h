@@ -56,12 +56,15 @@ enum gm_status gm_pq_entry(const struct gm_pq *pq, const void *row, struct gm_en
 struct gm_bytes gm_pq_bytes(const struct gm_pq *pq, const void *row, int column);
 uint32_t gm_pq_u32(const struct gm_pq *pq, const void *row, int column);
 
-/* These run prepared statements that return no rows as one atomic transaction. Call gm_pq_begin,
-   gm_pq_put for each statement, and then gm_pq_end, even if the earlier calls failed. */
-enum gm_status gm_pq_begin(struct gm_pq *pq, struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_pq_put(struct gm_pq *pq, const char *name, const struct gm_pq_value *values,
-                         int count, struct gm_error *err) GM_MUST_USE;
+/* These run prepared statements that return no rows as one atomic transaction. Call
+   gm_pq_pipeline_begin, gm_pq_pipeline_send for each statement, and then gm_pq_pipeline_end, even
+   if the earlier calls failed. */
+enum gm_status gm_pq_pipeline_begin(struct gm_pq *pq, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_pq_pipeline_send(struct gm_pq *pq, const char *name,
+                                   const struct gm_pq_value *values, int count,
+                                   struct gm_error *err) GM_MUST_USE;
 /* Commits. Sets *unknown if the connection was lost before the server reported the outcome. */
-enum gm_status gm_pq_end(struct gm_pq *pq, bool *unknown, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_pq_pipeline_end(struct gm_pq *pq, bool *unknown,
+                                  struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -60,7 +60,7 @@ struct batch {
     bool drops; /* Visited entries are queued for deletion instead of being copied. */
 };
 
-static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status batch_entry_add(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     struct batch *batch = ctx;
     const enum gm_status status = batch->drops
@@ -81,10 +81,10 @@ static enum gm_status batch_entry_queue(void *ctx, const struct gm_entry *entry,
         return GM_BUSY;
     if (gm_entry_key_compare(&entry->key, &batch->last) == 0)
         return GM_OK;
-    return entry_load(ctx, entry, err);
+    return batch_entry_add(ctx, entry, err);
 }
 
-static enum gm_status batch_put(struct batch *batch, struct gm_error *err)
+static enum gm_status batch_commit(struct batch *batch, struct gm_error *err)
 {
     GM_TRY(gm_store_apply(batch->to, batch->out.entries, batch->out.entry_count, err));
     gm_broker_out_reset(&batch->out);
@@ -103,7 +103,7 @@ static enum gm_status history_move(struct gm_store *from, struct batch *batch, s
         const struct gm_entry_key begin = batch->last;
         status = gm_store_range(from, &begin, &end, batch_entry_queue, batch, err);
         if (status == GM_OK || status == GM_BUSY)
-            GM_TRY(batch_put(batch, err));
+            GM_TRY(batch_commit(batch, err));
     }
     return status;
 }
@@ -115,7 +115,7 @@ static enum gm_status entries_move(struct gm_store *from, struct batch *batch, s
     GM_TRY(history_move(batch->to, batch, err));
     batch->drops = false;
     GM_TRY(history_move(from, batch, err));
-    GM_TRY(gm_store_scan(from, entry_load, batch, err));
+    GM_TRY(gm_store_scan(from, batch_entry_add, batch, err));
     return gm_store_apply(batch->to, batch->out.entries, batch->out.entry_count, err);
 }
 

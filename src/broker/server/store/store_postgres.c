@@ -104,7 +104,7 @@ static enum gm_status statements_prepare(struct gm_pq *pq, struct gm_error *err)
 
 /* Switches the connection to the partition's schema, so that it sees only that partition's
    tables. */
-static enum gm_status schema_enter(struct store_postgres *postgres, struct gm_error *err)
+static enum gm_status partition_schema_select(struct store_postgres *postgres, struct gm_error *err)
 {
     char schema[GM_PARTITION_SCHEMA_SIZE], sql[3 * GM_PARTITION_SCHEMA_SIZE];
     if (postgres->partition <= 1)
@@ -123,7 +123,7 @@ static enum gm_status connection_open(struct store_postgres *postgres, struct gm
     struct gm_pq *pq = &postgres->pq;
     int64_t missing;
     GM_TRY(gm_pq_open(pq, postgres->url, err));
-    GM_TRY(schema_enter(postgres, err));
+    GM_TRY(partition_schema_select(postgres, err));
     GM_TRY(gm_pq_run(pq,
                      "SELECT set_config('synchronous_commit', 'on', false)"
                      " WHERE current_setting('synchronous_commit') = 'off';"
@@ -218,7 +218,7 @@ static enum gm_status leader_row_claim(struct store_postgres *postgres,
 
 /* ---- transactions ---- */
 
-static void key_values(const struct gm_entry_key *key, struct gm_pq_value out[static 2])
+static void key_to_sql_values(const struct gm_entry_key *key, struct gm_pq_value out[static 2])
 {
     out[0] = (struct gm_pq_value){.number = (uint64_t)key->kind};
     out[1] = (struct gm_pq_value){.bytes = {key->bytes, key->size_bytes}};
@@ -229,11 +229,12 @@ static enum gm_status entries_put(struct gm_pq *pq, const struct gm_entry *entri
 {
     for (const struct gm_entry *entry = entries; count-- > 0; entry++) {
         struct gm_pq_value values[3];
-        key_values(&entry->key, values);
+        key_to_sql_values(&entry->key, values);
         values[2] = (struct gm_pq_value){.bytes = entry->value};
         if (entry->value.size_bytes == 0)
             values[2].bytes.data = (const uint8_t *)""; /* An empty value is not SQL's NULL. */
-        GM_TRY(gm_pq_put(pq, entry->drop ? "drop" : "put", values, entry->drop ? 2 : 3, err));
+        GM_TRY(gm_pq_pipeline_send(pq, entry->drop ? "drop" : "put", values, entry->drop ? 2 : 3,
+                                   err));
     }
     return GM_OK;
 }
@@ -243,8 +244,8 @@ static enum gm_status transaction_begin(struct store_postgres *postgres, uint64_
                                         struct gm_error *err)
 {
     const struct gm_pq_value values[] = {{.number = (uint64_t)postgres->fence}, {.number = count}};
-    GM_TRY(gm_pq_begin(&postgres->pq, err));
-    return gm_pq_put(&postgres->pq, "begin", values, 2, err);
+    GM_TRY(gm_pq_pipeline_begin(&postgres->pq, err));
+    return gm_pq_pipeline_send(&postgres->pq, "begin", values, 2, err);
 }
 
 /* Ends a transaction whose statements returned `status`. All of them are applied or none, and
@@ -252,7 +253,8 @@ static enum gm_status transaction_begin(struct store_postgres *postgres, uint64_
 static enum gm_status transaction_end(struct store_postgres *postgres, enum gm_status status,
                                       bool *unknown, struct gm_error *err)
 {
-    const enum gm_status ended = gm_pq_end(&postgres->pq, unknown, status == GM_OK ? err : NULL);
+    const enum gm_status ended =
+        gm_pq_pipeline_end(&postgres->pq, unknown, status == GM_OK ? err : NULL);
     if (status == GM_OK)
         status = ended;
     return status == GM_STALE ? leadership_lost(postgres, err) : status;
@@ -276,7 +278,7 @@ static enum gm_status journal_replay(struct store_postgres *postgres, uint64_t c
     return GM_OK;
 }
 
-static void divergence_note(struct store_postgres *postgres, int64_t written)
+static void divergence_record(struct store_postgres *postgres, int64_t written)
 {
     if (!postgres->store.diverged)
         (void)snprintf(postgres->store.warning, sizeof postgres->store.warning,
@@ -310,7 +312,7 @@ static enum gm_status connection_renew(struct store_postgres *postgres, bool *do
     const bool replays =
         ours && lost > 0 && gm_journal_tail(&postgres->journal, (uint64_t)lost) != NULL;
     if (!committed && !replays && (!ours || lost != 0))
-        divergence_note(postgres, row[ROW_WRITTEN]);
+        divergence_record(postgres, row[ROW_WRITTEN]);
     /* With synchronous replication this write waits for the replica, as the interrupted commit
        would have. */
     GM_TRY(leader_row_claim(postgres, row, err));
@@ -432,11 +434,11 @@ static enum gm_status postgres_scan(struct gm_store *store, const struct gm_entr
     struct scan scan = {.visit = visit, .ctx = ctx, .last = *from, .rows = PAGE_ROWS};
     struct gm_pq_value values[4];
     GM_TRY(connection_ensure(postgres, NULL, err));
-    key_values(to, values + 2);
+    key_to_sql_values(to, values + 2);
     for (const char *name = "rows"; scan.rows == PAGE_ROWS; name = "more") {
         const struct gm_entry_key begin = scan.last;
         scan.rows = 0;
-        key_values(&begin, values);
+        key_to_sql_values(&begin, values);
         GM_TRY(gm_pq_prepared_query(&postgres->pq, name, values, 4, row_visit, &scan, err));
     }
     return GM_OK;

@@ -45,10 +45,10 @@ enum gm_status gm_broker_record_put(struct gm_broker *broker, struct gm_entry_ke
                                     const uint8_t bytes[static GM_HASH_SIZE])
 {
     GM_TRY(value_put(broker, key, bytes));
-    return gm_broker_ledger_revise(broker);
+    return gm_broker_ledger_revision_bump(broker);
 }
 
-enum gm_status gm_broker_ledger_revise(struct gm_broker *broker)
+enum gm_status gm_broker_ledger_revision_bump(struct gm_broker *broker)
 {
     const struct gm_entry_key key = {.kind = GM_ENTRY_REVISION};
     struct gm_broker_record record;

@@ -19,7 +19,7 @@ enum gm_status gm_broker_record_put(struct gm_broker *broker, struct gm_entry_ke
 /* Increments the ledger's revision, for a change that must survive a restore but may have no
    posting, such as a ban. Of two ledger copies with the same postings, the one with the higher
    revision is newer. */
-enum gm_status gm_broker_ledger_revise(struct gm_broker *broker) GM_MUST_USE;
+enum gm_status gm_broker_ledger_revision_bump(struct gm_broker *broker) GM_MUST_USE;
 
 /* The decisions of a job's owner, which must survive a restore from backup. */
 struct gm_broker_job_record {

@@ -108,13 +108,13 @@ static const struct gm_schema_field segmenting_fields[] = {
     GM_SCHEMA_END,
 };
 
-static bool job_lost_pay(const void *record)
+static bool job_has_lost_pay(const void *record)
 {
     const struct gm_broker_job *job = record;
     return job->restore.lost_nano != 0 || job->restore.owed_nano != 0;
 }
 
-static bool job_lost_postings(const void *record)
+static bool job_has_lost_postings(const void *record)
 {
     return ((const struct gm_broker_job *)record)->lost[1] != 0;
 }
@@ -150,11 +150,11 @@ const struct gm_schema_field gm_broker_job_fields[] = {
         .element_bytes = GM_KEY_SIZE),
     JOB(16, workers, BLOB, .optional = true, .count = OF_JOB(workers.size_bytes)),
     JOB(17, priority, UINT, .optional = true),
-    GM_SCHEMA_GROUP(20, "restore", restore_fields, .optional = true, .kept = job_lost_pay),
+    GM_SCHEMA_GROUP(20, "restore", restore_fields, .optional = true, .kept = job_has_lost_pay),
     GM_SCHEMA_GROUP(21, "recheck", recheck_fields, .optional = true),
     JOB(22, recheck.liar, BYTES, .optional = true),
     JOB(29, budget.repaid_nano, UINT, .optional = true),
-    JOB(30, lost, UINTS, .optional = true, .kept = job_lost_postings),
+    JOB(30, lost, UINTS, .optional = true, .kept = job_has_lost_postings),
     GM_SCHEMA_GROUP(31, "segments", segmenting_fields, .optional = true),
     JOB(32, segments.claimant, BYTES, .exists = job_had_segments),
     JOB(33, segments.zeros_step, UINT, .exists = job_had_segments, .optional = true),
@@ -297,7 +297,7 @@ static const struct gm_schema_field proven_native_fields[] = {
     GM_SCHEMA_END,
 };
 
-static bool worker_has_native(const void *record)
+static bool worker_has_native_speed(const void *record)
 {
     const struct gm_broker_worker *worker = record;
     for (uint32_t i = 0; i < worker->proven_count; i++) {
@@ -413,8 +413,8 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
     WORKER(10, escrow.voided, UINT),
     WORKER(11, proven, &gm_schema_list, .items = proven_fields,
            GM_SCHEMA_LIST(struct gm_broker_worker, proven, proven_count)),
-    WORKER(12, escrow.day, UINT, .optional = true, .kept = gm_schema_always),
-    WORKER(13, escrow.largest, UINTS, .optional = true, .kept = gm_schema_always),
+    WORKER(12, escrow.day, UINT, .optional = true, .kept = gm_schema_is_always_stored),
+    WORKER(13, escrow.largest, UINTS, .optional = true, .kept = gm_schema_is_always_stored),
     WORKER(14, pay.escrow.held, UINTS, .optional = true, .kept = worker_has_pay),
     WORKER(15, pay.escrow.largest, UINTS, .optional = true, .kept = worker_has_pay),
     GM_SCHEMA_GROUP(16, "pay", pay_fields, .optional = true, .kept = worker_has_pay),
@@ -427,7 +427,7 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
     WORKER(22, weight_flops, UINT, .optional = true),
     WORKER(23, weight_day, UINT, .optional = true),
     WORKER(24, proven, &gm_schema_list, .items = proven_native_fields, .optional = true,
-           .kept = worker_has_native,
+           .kept = worker_has_native_speed,
            GM_SCHEMA_LIST(struct gm_broker_worker, proven, proven_count)),
     WORKER(25, int8_flops_per_s, UINTS, .optional = true),
     GM_SCHEMA_GROUP(26, "presence", presence_fields, .optional = true),

@@ -12,7 +12,7 @@
 enum { STEPS = GM_BROKER_PROVENANCE_STEPS };
 
 /* Returns the bit set of the steps before `end`, within the block that begins at step `first`. */
-static uint64_t steps_before(uint64_t first, uint64_t end)
+static uint64_t steps_before_mask(uint64_t first, uint64_t end)
 {
     if (end <= first)
         return 0;
@@ -57,7 +57,7 @@ static uint64_t rechecks_pending(const struct gm_broker_job *job, uint32_t first
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         for (uint32_t bit = 0; segment->rechecks && bit < STEPS; bit++)
-            steps |= (uint64_t)gm_broker_recheck_unconfirmed(job, segment, first + bit) << bit;
+            steps |= (uint64_t)gm_broker_recheck_is_unconfirmed(job, segment, first + bit) << bit;
     }
     return steps;
 }
@@ -91,8 +91,8 @@ bool gm_broker_step_is_trusted(const struct gm_broker *broker, const struct gm_b
 static struct gm_broker_assured verified_steps(const struct gm_broker_job *job, uint32_t first,
                                                struct gm_broker_standing_steps steps)
 {
-    const uint64_t here = steps_before(first, gm_broker_job_head(job)) &
-                          ~steps_before(first, job->segments.moved_steps);
+    const uint64_t here = steps_before_mask(first, gm_broker_job_head(job)) &
+                          ~steps_before_mask(first, job->segments.moved_steps);
     const uint64_t sound = here & ~steps.single & ~steps.doubtful,
                    trusted = here & trusted_steps(steps);
     return (struct gm_broker_assured){here, sound, trusted, sound & steps.confirmed & ~trusted};

@@ -64,7 +64,7 @@ static enum gm_status record_store(struct gm_broker *broker,
                                    const struct gm_broker_dispute_record *record)
 {
     GM_TRY(record_put(record, broker->out));
-    return gm_broker_ledger_revise(broker);
+    return gm_broker_ledger_revision_bump(broker);
 }
 
 static enum gm_status record_add(struct gm_broker *broker, struct gm_broker_dispute_record **out)
@@ -135,8 +135,8 @@ struct gm_hash gm_broker_recorded_output_hash(const struct gm_broker_job *job, u
     return output_hash(gm_broker_provenance_root(job, step), (struct gm_hash){{0}}, losses);
 }
 
-static bool is_about(const struct gm_broker_dispute_record *record,
-                     const struct gm_broker_segment *challenger)
+static bool record_matches_challenger(const struct gm_broker_dispute_record *record,
+                                      const struct gm_broker_segment *challenger)
 {
     return gm_broker_id_equal(&record->parties[GM_BROKER_CHALLENGER].lease,
                               &challenger->lease->id) &&
@@ -147,33 +147,35 @@ static struct gm_broker_dispute_record *record_find(const struct gm_broker *brok
                                                     const struct gm_broker_segment *challenger)
 {
     for (size_t i = 0; i < broker->dispute_count; i++) {
-        if (is_about(&broker->disputes[i], challenger))
+        if (record_matches_challenger(&broker->disputes[i], challenger))
             return &broker->disputes[i];
     }
     return NULL;
 }
 
-struct gm_broker_segment *gm_broker_dispute_record_run(
+struct gm_broker_segment *gm_broker_dispute_record_challenger(
     const struct gm_broker *broker, const struct gm_broker_dispute_record *record)
 {
     struct gm_broker_segment *run =
         gm_broker_segment_find(broker, &record->parties[GM_BROKER_CHALLENGER].lease);
-    return run != NULL && gm_broker_is_challenger(run) && is_about(record, run) ? run : NULL;
+    return run != NULL && gm_broker_is_challenger(run) && record_matches_challenger(record, run)
+               ? run
+               : NULL;
 }
 
 /* ---- opening and ending disputes ---- */
 
-enum gm_status gm_broker_dispute_record_enter(struct gm_broker *broker,
-                                              struct gm_broker_dispute_record *record,
-                                              enum gm_broker_record_phase phase)
+enum gm_status gm_broker_dispute_record_phase_set(struct gm_broker *broker,
+                                                  struct gm_broker_dispute_record *record,
+                                                  enum gm_broker_record_phase phase)
 {
     record->phase = phase;
     record->since_unix_ms = broker->event->now.unix_ms;
     return record_store(broker, record);
 }
 
-static struct gm_broker_disputant party_of(const struct gm_broker_job *job,
-                                           const struct gm_broker_segment *run)
+static struct gm_broker_disputant disputant_of_run(const struct gm_broker_job *job,
+                                                   const struct gm_broker_segment *run)
 {
     const struct gm_broker_lease *lease = run->lease;
     return (struct gm_broker_disputant){lease->key, lease->id,
@@ -191,18 +193,18 @@ enum gm_status gm_broker_dispute_record_open(struct gm_broker *broker,
         return GM_OK;
     /* A restore from backup has brought the dispute back. Pay that a party has lost stays lost. */
     if (record != NULL)
-        return gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_OPEN);
+        return gm_broker_dispute_record_phase_set(broker, record, GM_BROKER_RECORD_OPEN);
     if (!job->loaded) /* The runs' pay cannot be computed until the job's recipe is loaded. */
         return GM_OK;
     GM_TRY(record_add(broker, &record));
-    const uint32_t step = gm_broker_overlap(defender, challenger).end;
+    const uint32_t step = gm_broker_runs_compare(defender, challenger).end;
     *record = (struct gm_broker_dispute_record){
         .job = job->id,
         .step = step,
         .input = gm_broker_step_input_hash(defender, step),
         .output = gm_broker_step_output_hash(defender, step),
-        .parties = {party_of(job, defender), party_of(job, challenger)}};
-    return gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_OPEN);
+        .parties = {disputant_of_run(job, defender), disputant_of_run(job, challenger)}};
+    return gm_broker_dispute_record_phase_set(broker, record, GM_BROKER_RECORD_OPEN);
 }
 
 enum gm_status gm_broker_dispute_record_drop(struct gm_broker *broker,
@@ -210,7 +212,7 @@ enum gm_status gm_broker_dispute_record_drop(struct gm_broker *broker,
 {
     GM_TRY(gm_broker_out_drop(broker->out, key_of(record)));
     *record = broker->disputes[--broker->dispute_count];
-    return gm_broker_ledger_revise(broker);
+    return gm_broker_ledger_revision_bump(broker);
 }
 
 /* Ends the record of a dispute whose runs still exist. Their job pays them, so the operator owes
@@ -225,11 +227,11 @@ enum gm_status gm_broker_dispute_record_end(struct gm_broker *broker,
     if (loser == GM_BROKER_CHALLENGER)
         return gm_broker_dispute_record_drop(broker, record);
     record->parties[GM_BROKER_DEFENDER].price = record->parties[GM_BROKER_CHALLENGER].price = 0;
-    return gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_ENDED);
+    return gm_broker_dispute_record_phase_set(broker, record, GM_BROKER_RECORD_ENDED);
 }
 
-enum gm_status gm_broker_dispute_records_unprice(struct gm_broker *broker,
-                                                 struct gm_broker_id lease)
+enum gm_status gm_broker_dispute_lease_price_clear(struct gm_broker *broker,
+                                                   struct gm_broker_id lease)
 {
     for (size_t i = 0; i < 2 * broker->dispute_count; i++) {
         struct gm_broker_disputant *party = &broker->disputes[i / 2].parties[i % 2];

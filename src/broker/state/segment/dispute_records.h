@@ -46,16 +46,16 @@ enum gm_status gm_broker_dispute_record_open(
 enum gm_status gm_broker_dispute_record_end(struct gm_broker *broker,
                                             const struct gm_broker_segment *challenger,
                                             enum gm_broker_party loser) GM_MUST_USE;
-enum gm_status gm_broker_dispute_record_enter(struct gm_broker *broker,
-                                              struct gm_broker_dispute_record *record,
-                                              enum gm_broker_record_phase phase) GM_MUST_USE;
+enum gm_status gm_broker_dispute_record_phase_set(struct gm_broker *broker,
+                                                  struct gm_broker_dispute_record *record,
+                                                  enum gm_broker_record_phase phase) GM_MUST_USE;
 enum gm_status gm_broker_dispute_record_drop(struct gm_broker *broker,
                                              struct gm_broker_dispute_record *record) GM_MUST_USE;
 /* Clears the lease's price in all dispute records, because it has been paid or never will be. */
-enum gm_status gm_broker_dispute_records_unprice(struct gm_broker *broker,
-                                                 struct gm_broker_id lease) GM_MUST_USE;
+enum gm_status gm_broker_dispute_lease_price_clear(struct gm_broker *broker,
+                                                   struct gm_broker_id lease) GM_MUST_USE;
 /* Returns the challenger's run, which holds the dispute's state, or NULL if there is none. */
-struct gm_broker_segment *gm_broker_dispute_record_run(
+struct gm_broker_segment *gm_broker_dispute_record_challenger(
     const struct gm_broker *broker, const struct gm_broker_dispute_record *record);
 
 struct gm_cbor_reader;

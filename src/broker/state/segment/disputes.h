@@ -12,22 +12,22 @@ enum { GM_BROKER_DISPUTES_APPROVED = 3 };
 
 /* These return the dispute about a segment, and the dispute that a rerun belongs to, or NULL if
    there is none. */
-struct gm_broker_segment *gm_broker_dispute_of(const struct gm_broker_job *job,
-                                               const struct gm_broker_segment *segment);
-struct gm_broker_segment *gm_broker_rerun_dispute(const struct gm_broker_job *job,
-                                                  const struct gm_broker_segment *rerun);
+struct gm_broker_segment *gm_broker_challenger_of(const struct gm_broker_job *job,
+                                                  const struct gm_broker_segment *segment);
+struct gm_broker_segment *gm_broker_dispute_of_rerun(const struct gm_broker_job *job,
+                                                     const struct gm_broker_segment *rerun);
 /* Returns the original run whose results this side of the dispute has to defend. */
-struct gm_broker_segment *gm_broker_dispute_run(const struct gm_broker *broker,
-                                                struct gm_broker_segment *dispute,
-                                                enum gm_broker_party side);
+struct gm_broker_segment *gm_broker_dispute_side_run(const struct gm_broker *broker,
+                                                     struct gm_broker_segment *dispute,
+                                                     enum gm_broker_party side);
 /* These return the side's rerun that is in progress, and its rerun that has answered the dispute's
    current stage, or NULL if there is none. */
-struct gm_broker_segment *gm_broker_dispute_rerun(const struct gm_broker_job *job,
-                                                  const struct gm_broker_segment *dispute,
-                                                  enum gm_broker_party side);
-struct gm_broker_segment *gm_broker_dispute_answer(const struct gm_broker_job *job,
-                                                   const struct gm_broker_segment *dispute,
-                                                   enum gm_broker_party side);
+struct gm_broker_segment *gm_broker_dispute_open_rerun(const struct gm_broker_job *job,
+                                                       const struct gm_broker_segment *dispute,
+                                                       enum gm_broker_party side);
+struct gm_broker_segment *gm_broker_dispute_answered_rerun(const struct gm_broker_job *job,
+                                                           const struct gm_broker_segment *dispute,
+                                                           enum gm_broker_party side);
 /* Returns whether the deadline of the dispute's current stage has passed. */
 bool gm_broker_dispute_expired(const struct gm_broker *broker,
                                const struct gm_broker_segment *dispute);
@@ -50,15 +50,17 @@ bool gm_broker_nan_claim_is_queued(const struct gm_broker_job *job,
                                    const struct gm_broker_segment *run);
 /* These return whether a run is kept when its job ends, and when the job moves to another step for
    a recheck. */
-bool gm_broker_outlives_job(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+bool gm_broker_run_may_outlive_job(const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *run);
 bool gm_broker_run_survives_rewind(const struct gm_broker_job *job,
                                    const struct gm_broker_segment *run);
 /* Returns whether the job cannot end before one of its runs has. */
-bool gm_broker_runs_awaited(const struct gm_broker_job *job);
+bool gm_broker_job_awaits_runs(const struct gm_broker_job *job);
 
 /* Returns whether the run is under dispute, and has unconfirmed steps on which the job's weights
    depend. */
-bool gm_broker_taints_weights(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+bool gm_broker_run_has_disputed_steps(const struct gm_broker_job *job,
+                                      const struct gm_broker_segment *run);
 
 struct gm_broker_disputed {
     uint32_t disputes; /* The number of open disputes. */

@@ -36,20 +36,20 @@ bool gm_broker_job_recheckable(const struct gm_broker_job *job)
 {
     const uint32_t head = gm_broker_job_head(job);
     return job->kept_count > 0 &&
-           gm_broker_provenance_find(job, GM_BROKER_STEPS_UNVERIFIED, 0, head) < head &&
-           gm_broker_provenance_find(job, GM_BROKER_STEPS_UNVERIFIED, 0, job->kept[0]->step) ==
-               job->kept[0]->step;
+           gm_broker_provenance_first_step(job, GM_BROKER_STEPS_UNVERIFIED, 0, head) < head &&
+           gm_broker_provenance_first_step(job, GM_BROKER_STEPS_UNVERIFIED, 0,
+                                           job->kept[0]->step) == job->kept[0]->step;
 }
 
 bool gm_broker_state_doubtful(const struct gm_broker_job *job, uint32_t step)
 {
-    return gm_broker_provenance_find(job, GM_BROKER_STEPS_DOUBTFUL, 0, step) < step;
+    return gm_broker_provenance_first_step(job, GM_BROKER_STEPS_DOUBTFUL, 0, step) < step;
 }
 
 uint32_t gm_broker_recheck_first(const struct gm_broker_job *job)
 {
     const uint32_t head = gm_broker_job_head(job);
-    const uint32_t first = gm_broker_provenance_find(job, GM_BROKER_STEPS_DOUBTFUL, 0, head);
+    const uint32_t first = gm_broker_provenance_first_step(job, GM_BROKER_STEPS_DOUBTFUL, 0, head);
     for (size_t i = job->kept_count; i-- > 0;) {
         if (job->kept[i]->step <= first)
             return job->kept[i]->step;
@@ -74,9 +74,9 @@ uint32_t gm_broker_recheck_steps(const struct gm_broker_job *job)
         const uint32_t from = job->kept[i]->step, end = job->kept[i + 1]->step;
         if (from < first)
             continue;
-        if (gm_broker_provenance_find(job, GM_BROKER_STEPS_STALE, from, end) < end)
+        if (gm_broker_provenance_first_step(job, GM_BROKER_STEPS_STALE, from, end) < end)
             return steps + head - from;
-        steps += gm_broker_provenance_doubt_end(job, from, end) - from;
+        steps += gm_broker_doubtful_steps_end(job, from, end) - from;
     }
     return steps;
 }

@@ -31,7 +31,7 @@ enum gm_status gm_broker_feed_append(struct gm_broker_job *job, const struct gm_
                           job->feed_count, added);
 }
 
-void gm_broker_feed_touch(struct gm_broker_job *job, struct gm_broker_feed *feed)
+void gm_broker_feed_mark_changed(struct gm_broker_job *job, struct gm_broker_feed *feed)
 {
     gm_broker_mark_set(&feed->mark);
     job->touched = job->news = true;
@@ -73,7 +73,7 @@ bool gm_broker_feed_awaited(const struct gm_broker_job *job)
         return false;
     const struct gm_broker_feed *last = gm_broker_feed_find(job, (uint64_t)next - 1);
     return last == NULL || last->at.fed.feed.rollout_count == 0 ||
-           gm_broker_fed_has_answers(&last->at);
+           gm_broker_fed_step_has_answers(&last->at);
 }
 
 /* ---- a segment's copies of the feeds ---- */
@@ -87,7 +87,7 @@ struct gm_broker_fed_step gm_broker_segment_fed(const struct gm_broker_segment *
                                                 uint32_t step)
 {
     return step_offset_bytes(segment, step) < segment->fed.size_bytes
-               ? gm_broker_fed_load(segment->fed.data + step_offset_bytes(segment, step))
+               ? gm_broker_fed_step_decode(segment->fed.data + step_offset_bytes(segment, step))
                : (struct gm_broker_fed_step){.flops = 0};
 }
 
@@ -96,13 +96,13 @@ void gm_broker_segment_answers_set(struct gm_broker_segment *segment, uint32_t s
 {
     struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);
     own.blob = *blob;
-    gm_broker_fed_store(&own, segment->fed.data + step_offset_bytes(segment, step));
+    gm_broker_fed_step_encode(&own, segment->fed.data + step_offset_bytes(segment, step));
     segment->stored_count = (uint32_t)gm_u64_min(segment->stored_count, step - segment->plan.first);
     gm_broker_mark_set(&segment->lease->mark);
 }
 
-bool gm_broker_fed_same_input(const struct gm_broker_fed_step *a,
-                              const struct gm_broker_fed_step *b)
+bool gm_broker_fed_steps_share_input(const struct gm_broker_fed_step *a,
+                                     const struct gm_broker_fed_step *b)
 {
     return gm_feed_equal(&a->fed.feed, &b->fed.feed) &&
            gm_hash_equal(&a->fed.answers, &b->fed.answers);
@@ -114,13 +114,13 @@ bool gm_broker_feed_matches_job(const struct gm_broker_job *job,
     const struct gm_broker_feed *feed = gm_broker_feed_find(job, step);
     const struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);
     return feed != NULL && gm_feed_equal(&feed->at.fed.feed, &own.fed.feed) &&
-           (!gm_broker_fed_has_answers(&feed->at) ||
+           (!gm_broker_fed_step_has_answers(&feed->at) ||
             gm_hash_equal(&feed->at.fed.results, &own.fed.results));
 }
 
 /* ---- one step's feed, in a job or a segment ---- */
 
-bool gm_broker_fed_has_answers(const struct gm_broker_fed_step *step)
+bool gm_broker_fed_step_has_answers(const struct gm_broker_fed_step *step)
 {
     return !gm_hash_equal(&step->blob, &none);
 }
@@ -137,40 +137,43 @@ void gm_broker_fed_blobs(const struct gm_broker_fed_step *step,
 
 /* ---- storage ---- */
 
-void gm_broker_fed_store(const struct gm_broker_fed_step *step,
-                         uint8_t out[static GM_BROKER_FED_STEP_BYTES])
+void gm_broker_fed_step_encode(const struct gm_broker_fed_step *step,
+                               uint8_t out[static GM_BROKER_FED_STEP_BYTES])
 {
-    gm_step_fed_store(&step->fed, out);
+    gm_step_feed_record_encode(&step->fed, out);
     memcpy(out + GM_STEP_FED_BYTES, step->blob.bytes, GM_HASH_SIZE);
     gm_store_u64(out + GM_STEP_FED_BYTES + GM_HASH_SIZE, step->flops);
 }
 
-struct gm_broker_fed_step gm_broker_fed_load(const uint8_t bytes[static GM_BROKER_FED_STEP_BYTES])
+struct gm_broker_fed_step gm_broker_fed_step_decode(
+    const uint8_t bytes[static GM_BROKER_FED_STEP_BYTES])
 {
-    struct gm_broker_fed_step step = {.fed = gm_step_fed_load(bytes),
+    struct gm_broker_fed_step step = {.fed = gm_step_feed_record_decode(bytes),
                                       .flops =
                                           gm_load_u64(bytes + GM_STEP_FED_BYTES + GM_HASH_SIZE)};
     memcpy(step.blob.bytes, bytes + GM_STEP_FED_BYTES, GM_HASH_SIZE);
     return step;
 }
 
-static void fed_put(const struct gm_schema_field *field, const void *record, struct gm_buf *out)
+static void fed_step_field_write(const struct gm_schema_field *field, const void *record,
+                                 struct gm_buf *out)
 {
     uint8_t bytes[GM_BROKER_FED_STEP_BYTES];
-    gm_broker_fed_store(gm_schema_source(field, record), bytes);
+    gm_broker_fed_step_encode(gm_schema_source(field, record), bytes);
     gm_cbor_put_bytes(out, bytes, sizeof bytes);
 }
 
-static enum gm_status fed_read(const struct gm_schema_field *field, void *record,
-                               struct gm_cbor_reader *reader)
+static enum gm_status fed_step_field_read(const struct gm_schema_field *field, void *record,
+                                          struct gm_cbor_reader *reader)
 {
     uint8_t bytes[GM_BROKER_FED_STEP_BYTES];
     GM_TRY(gm_cbor_read_exact(reader, field->name, bytes, sizeof bytes));
-    *(struct gm_broker_fed_step *)gm_schema_target(field, record) = gm_broker_fed_load(bytes);
+    *(struct gm_broker_fed_step *)gm_schema_target(field, record) =
+        gm_broker_fed_step_decode(bytes);
     return GM_OK;
 }
 
-const struct gm_schema_type gm_broker_fed_type = {fed_put, fed_read};
+const struct gm_schema_type gm_broker_fed_type = {fed_step_field_write, fed_step_field_read};
 
 const struct gm_schema_field gm_broker_feed_fields[] = {
     GM_SCHEMA_FIELD(struct gm_broker_feed, 0, at, &gm_broker_fed_type),

@@ -23,7 +23,7 @@ struct gm_broker_feed {
 struct gm_broker_feed *gm_broker_feed_find(const struct gm_broker_job *job, uint64_t step);
 enum gm_status gm_broker_feed_append(struct gm_broker_job *job,
                                      const struct gm_feed *feed) GM_MUST_USE;
-void gm_broker_feed_touch(struct gm_broker_job *job, struct gm_broker_feed *feed);
+void gm_broker_feed_mark_changed(struct gm_broker_job *job, struct gm_broker_feed *feed);
 /* Deletes the feeds of this step and all later ones. */
 enum gm_status gm_broker_feeds_drop(struct gm_broker *broker, struct gm_broker_job *job,
                                     uint32_t step) GM_MUST_USE;
@@ -45,8 +45,8 @@ void gm_broker_segment_answers_set(struct gm_broker_segment *segment, uint32_t s
                                    const struct gm_hash *blob);
 /* Returns whether two runs of a step had the same data from the buyer and the same generated
    answers. */
-bool gm_broker_fed_same_input(const struct gm_broker_fed_step *a,
-                              const struct gm_broker_fed_step *b);
+bool gm_broker_fed_steps_share_input(const struct gm_broker_fed_step *a,
+                                     const struct gm_broker_fed_step *b);
 /* Returns whether the job has the same feed for this step as the segment, and no different answers
    to it. */
 bool gm_broker_feed_matches_job(const struct gm_broker_job *job,
@@ -54,16 +54,17 @@ bool gm_broker_feed_matches_job(const struct gm_broker_job *job,
 
 /* ---- one step's feed, in a job or a segment ---- */
 
-bool gm_broker_fed_has_answers(const struct gm_broker_fed_step *step);
+bool gm_broker_fed_step_has_answers(const struct gm_broker_fed_step *step);
 void gm_broker_fed_blobs(const struct gm_broker_fed_step *step,
                          void (*visit)(void *ctx, const struct gm_hash *root), void *ctx);
 
 /* ---- storage ---- */
 
 enum { GM_BROKER_FED_STEP_BYTES = GM_STEP_FED_BYTES + GM_HASH_SIZE + 8 };
-void gm_broker_fed_store(const struct gm_broker_fed_step *step,
-                         uint8_t out[static GM_BROKER_FED_STEP_BYTES]);
-struct gm_broker_fed_step gm_broker_fed_load(const uint8_t bytes[static GM_BROKER_FED_STEP_BYTES]);
+void gm_broker_fed_step_encode(const struct gm_broker_fed_step *step,
+                               uint8_t out[static GM_BROKER_FED_STEP_BYTES]);
+struct gm_broker_fed_step gm_broker_fed_step_decode(
+    const uint8_t bytes[static GM_BROKER_FED_STEP_BYTES]);
 extern const struct gm_schema_type gm_broker_fed_type;
 extern const struct gm_schema_field gm_broker_feed_fields[];
 

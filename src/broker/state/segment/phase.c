@@ -15,12 +15,12 @@ enum gm_broker_run_phase gm_broker_run_phase(const struct gm_broker_job *job,
         return GM_BROKER_RUN_UPLOADING;
     if (run->query_count > 0)
         return GM_BROKER_RUN_AUDITING;
-    if (gm_broker_is_challenger(run) || (run->adopted && gm_broker_dispute_of(job, run) != NULL))
+    if (gm_broker_is_challenger(run) || (run->adopted && gm_broker_challenger_of(job, run) != NULL))
         return GM_BROKER_RUN_DISPUTED;
     return run->adopted ? GM_BROKER_RUN_ADOPTED : GM_BROKER_RUN_DELIVERED;
 }
 
-static bool may_follow(const struct gm_broker_segment *run, enum gm_broker_run_phase next)
+static bool is_valid_next_phase(const struct gm_broker_segment *run, enum gm_broker_run_phase next)
 {
     switch (run->stored_phase) {
     case GM_BROKER_RUN_COMPUTING:
@@ -36,15 +36,15 @@ static bool may_follow(const struct gm_broker_segment *run, enum gm_broker_run_p
 void gm_broker_run_phase_store(const struct gm_broker_job *job, struct gm_broker_segment *run)
 {
     const enum gm_broker_run_phase phase = gm_broker_run_phase(job, run);
-    assert(phase == run->stored_phase || may_follow(run, phase));
+    assert(phase == run->stored_phase || is_valid_next_phase(run, phase));
     assert(!run->adopted ||
            (run->plan.purpose == GM_SEGMENT_TRAIN && phase >= GM_BROKER_RUN_ADOPTED));
     assert(!run->demoted || run->plan.purpose == GM_SEGMENT_REPLAY);
     run->stored_phase = phase;
 }
 
-void gm_broker_dispute_enter(struct gm_broker_segment *challenger,
-                             enum gm_broker_dispute_phase phase)
+void gm_broker_dispute_phase_set(struct gm_broker_segment *challenger,
+                                 enum gm_broker_dispute_phase phase)
 {
     static const enum gm_broker_dispute_phase before[] = {
         [GM_BROKER_DISPUTE_TRACE] = GM_BROKER_DISPUTE_NONE,

@@ -19,7 +19,7 @@ static inline bool gm_broker_is_challenger(const struct gm_broker_segment *run)
 }
 
 /* Moves a dispute to `phase`, and asserts that this transition is allowed. */
-void gm_broker_dispute_enter(struct gm_broker_segment *challenger,
-                             enum gm_broker_dispute_phase phase);
+void gm_broker_dispute_phase_set(struct gm_broker_segment *challenger,
+                                 enum gm_broker_dispute_phase phase);
 
 #endif

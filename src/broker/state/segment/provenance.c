@@ -13,7 +13,7 @@
 
 enum { STEPS = GM_BROKER_PROVENANCE_STEPS };
 
-static uint64_t bit_of(uint32_t step)
+static uint64_t step_bit_mask(uint32_t step)
 {
     return (uint64_t)1 << step % STEPS;
 }
@@ -68,8 +68,8 @@ static enum gm_status author_get(struct gm_broker_provenance *block,
     return GM_OK;
 }
 
-static void doubtful_set(struct gm_broker_job *job, struct gm_broker_provenance *block,
-                         uint64_t steps)
+static void doubtful_steps_set(struct gm_broker_job *job, struct gm_broker_provenance *block,
+                               uint64_t steps)
 {
     job->doubtful_steps +=
         (uint32_t)__builtin_popcountll(steps) - (uint32_t)__builtin_popcountll(block->doubtful);
@@ -82,10 +82,10 @@ enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t s
                                            const struct gm_hash *root)
 {
     struct gm_broker_provenance *block;
-    const uint64_t others = ~bit_of(step);
+    const uint64_t others = ~step_bit_mask(step);
     GM_TRY(block_get(job, step, &block));
     block->roots[step % STEPS] = *root;
-    doubtful_set(job, block, block->doubtful & others);
+    doubtful_steps_set(job, block, block->doubtful & others);
     block->stale &= others;
     block->single &= others;
     for (size_t i = 0; i < block->author_count; i++) {
@@ -106,12 +106,12 @@ static enum gm_status author_step_add(const struct gm_broker *broker, struct gm_
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
     GM_TRY(block_get(job, step, &block));
     GM_TRY(author_get(block, key, author));
-    (*author)->computed |= bit_of(step);
+    (*author)->computed |= step_bit_mask(step);
     if (verified || gm_broker_is_house(broker, key))
         return GM_OK;
     if (worker != NULL && worker->banned)
         return gm_broker_provenance_doubt(job, step, false);
-    (*author)->unverified |= bit_of(step);
+    (*author)->unverified |= step_bit_mask(step);
     (*author)->faults = worker == NULL ? 0 : worker->faults;
     return GM_OK;
 }
@@ -128,23 +128,23 @@ enum gm_status gm_broker_provenance_confirm(const struct gm_broker *broker,
     GM_TRY(block_get(job, step, &block));
     /* The confirming worker was banned before the result was recorded. */
     if (worker != NULL && worker->banned) {
-        block->single |= bit_of(step);
+        block->single |= step_bit_mask(step);
         return gm_broker_provenance_doubt(job, step, false);
     }
     GM_TRY(author_get(block, key, &author));
-    *(whole ? &author->confirmed : &author->confirmed_part) |= bit_of(step);
+    *(whole ? &author->confirmed : &author->confirmed_part) |= step_bit_mask(step);
     author->faults = worker == NULL ? 0 : worker->faults;
     if (whole)
-        block->single &= ~bit_of(step);
+        block->single &= ~step_bit_mask(step);
     if (gm_broker_is_named_second(job, key) && !gm_broker_is_house(broker, key))
-        author->unverified |= bit_of(step);
+        author->unverified |= step_bit_mask(step);
     return GM_OK;
 }
 
 /* Returns whether only one untrusted worker has computed the result. A DiLoCo replica that waits
    for a required replay is left out, since its segment accounts for it. */
-static bool result_is_single(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             const struct gm_broker_task *task)
+static bool result_is_unconfirmed(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_task *task)
 {
     const struct gm_broker_segment *run = gm_broker_segment_find(broker, &task->lease);
     if (task->replay == GM_BROKER_CONFIRMED || gm_broker_is_house(broker, &task->key))
@@ -160,7 +160,7 @@ enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
 {
     struct gm_broker_author *author;
     bool verified = task->replay == GM_BROKER_CONFIRMED;
-    if (result_is_single(broker, job, task))
+    if (result_is_unconfirmed(broker, job, task))
         GM_TRY(gm_broker_provenance_unconfirmed_mark(job, task->id.step));
     if (!verified && !gm_broker_is_nobody(&task->confirmer)) {
         GM_TRY(gm_broker_provenance_confirm(broker, job, task->id.step, &task->confirmer, false));
@@ -173,7 +173,7 @@ enum gm_status gm_broker_provenance_unconfirmed_mark(struct gm_broker_job *job, 
 {
     struct gm_broker_provenance *block;
     GM_TRY(block_get(job, step, &block));
-    block->single |= bit_of(step);
+    block->single |= step_bit_mask(step);
     return GM_OK;
 }
 
@@ -183,7 +183,7 @@ enum gm_status gm_broker_provenance_author_add(const struct gm_broker *broker,
 {
     struct gm_broker_author *author;
     GM_TRY(author_step_add(broker, job, step, key, verified, &author));
-    author->unverified &= verified ? ~bit_of(step) : UINT64_MAX;
+    author->unverified &= verified ? ~step_bit_mask(step) : UINT64_MAX;
     return GM_OK;
 }
 
@@ -191,8 +191,8 @@ enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t st
 {
     struct gm_broker_provenance *block;
     GM_TRY(block_get(job, step, &block));
-    doubtful_set(job, block, block->doubtful | bit_of(step));
-    block->stale |= stale ? bit_of(step) : 0;
+    doubtful_steps_set(job, block, block->doubtful | step_bit_mask(step));
+    block->stale |= stale ? step_bit_mask(step) : 0;
     return GM_OK;
 }
 
@@ -200,7 +200,7 @@ enum gm_status gm_broker_provenance_suspect_clear(struct gm_broker_job *job, uin
 {
     struct gm_broker_provenance *block;
     GM_TRY(block_get(job, step, &block));
-    doubtful_set(job, block, block->doubtful & (~bit_of(step) | block->stale));
+    doubtful_steps_set(job, block, block->doubtful & (~step_bit_mask(step) | block->stale));
     return GM_OK;
 }
 
@@ -212,7 +212,7 @@ enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
         struct gm_broker_provenance *block;
         GM_TRY(block_get(job, source->number * STEPS, &block));
         memcpy(block->roots, source->roots, sizeof block->roots);
-        doubtful_set(job, block, source->doubtful);
+        doubtful_steps_set(job, block, source->doubtful);
         block->stale = source->stale;
         block->single = source->single;
         for (size_t j = 0; j < source->author_count; j++) {
@@ -273,7 +273,7 @@ static void block_distrust(const struct gm_broker *broker, struct gm_broker_job 
             gm_u64_min(job->segments.replayed,
                        gm_broker_unit(job)->segment_steps(
                            job, (uint32_t)__builtin_popcountll(author->confirmed_part)));
-    doubtful_set(job, block, steps.doubtful);
+    doubtful_steps_set(job, block, steps.doubtful);
     block->single = steps.single;
     author->unverified = author->confirmed = author->confirmed_part = 0;
     gm_broker_mark_set(&block->mark);
@@ -319,7 +319,8 @@ bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
     return gm_hash_equal(&known, root);
 }
 
-static uint64_t steps_of(const struct gm_broker_provenance *block, enum gm_broker_steps which)
+static uint64_t block_steps_mask(const struct gm_broker_provenance *block,
+                                 enum gm_broker_steps which)
 {
     if (which == GM_BROKER_STEPS_SINGLE)
         return block->single;
@@ -329,8 +330,8 @@ static uint64_t steps_of(const struct gm_broker_provenance *block, enum gm_broke
     return steps;
 }
 
-uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_broker_steps which,
-                                   uint32_t from, uint32_t end)
+uint32_t gm_broker_provenance_first_step(const struct gm_broker_job *job,
+                                         enum gm_broker_steps which, uint32_t from, uint32_t end)
 {
     int found;
     if (which <= GM_BROKER_STEPS_DOUBTFUL && job->doubtful_steps == 0)
@@ -339,8 +340,8 @@ uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_brok
         const uint32_t first = job->provenance[i]->number * STEPS;
         if (first >= end)
             break;
-        const uint64_t before = first < from ? bit_of(from) - 1 : 0;
-        const uint64_t steps = steps_of(job->provenance[i], which) & ~before;
+        const uint64_t before = first < from ? step_bit_mask(from) - 1 : 0;
+        const uint64_t steps = block_steps_mask(job->provenance[i], which) & ~before;
         if (steps != 0) {
             const uint32_t step = first + (uint32_t)__builtin_ctzll(steps);
             return step < end ? step : end;
@@ -349,23 +350,22 @@ uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_brok
     return end;
 }
 
-uint32_t gm_broker_provenance_count(const struct gm_broker_job *job, enum gm_broker_steps which,
-                                    uint32_t from, uint32_t end)
+uint32_t gm_broker_provenance_step_count(const struct gm_broker_job *job,
+                                         enum gm_broker_steps which, uint32_t from, uint32_t end)
 {
     int found;
     uint32_t count = 0;
     for (size_t i = block_index(job, from, &found);
          i < job->provenance_count && job->provenance[i]->number * STEPS < end; i++) {
         const struct gm_broker_provenance *block = job->provenance[i];
-        const uint64_t before = block->number == from / STEPS ? bit_of(from) - 1 : 0;
-        const uint64_t within = block->number == end / STEPS ? bit_of(end) - 1 : UINT64_MAX;
-        count += (uint32_t)__builtin_popcountll(steps_of(block, which) & within & ~before);
+        const uint64_t before = block->number == from / STEPS ? step_bit_mask(from) - 1 : 0;
+        const uint64_t within = block->number == end / STEPS ? step_bit_mask(end) - 1 : UINT64_MAX;
+        count += (uint32_t)__builtin_popcountll(block_steps_mask(block, which) & within & ~before);
     }
     return count;
 }
 
-uint32_t gm_broker_provenance_doubt_end(const struct gm_broker_job *job, uint32_t from,
-                                        uint32_t end)
+uint32_t gm_broker_doubtful_steps_end(const struct gm_broker_job *job, uint32_t from, uint32_t end)
 {
     int found;
     if (job->doubtful_steps == 0)
@@ -373,7 +373,7 @@ uint32_t gm_broker_provenance_doubt_end(const struct gm_broker_job *job, uint32_
     size_t i = block_index(job, end, &found);
     for (i += found != 0; i-- > 0 && job->provenance[i]->number >= from / STEPS;) {
         const struct gm_broker_provenance *block = job->provenance[i];
-        const uint64_t before = block->number == end / STEPS ? bit_of(end) - 1 : UINT64_MAX;
+        const uint64_t before = block->number == end / STEPS ? step_bit_mask(end) - 1 : UINT64_MAX;
         const uint64_t steps = block->doubtful & before;
         if (steps != 0) {
             const uint32_t after = (block->number + 1) * STEPS - (uint32_t)__builtin_clzll(steps);
@@ -388,7 +388,7 @@ bool gm_broker_provenance_is(const struct gm_broker_job *job, enum gm_broker_ste
 {
     int found;
     const size_t at = block_index(job, step, &found);
-    return found && (steps_of(job->provenance[at], which) & bit_of(step)) != 0;
+    return found && (block_steps_mask(job->provenance[at], which) & step_bit_mask(step)) != 0;
 }
 
 bool gm_broker_step_computed_by(const struct gm_broker_job *job, uint32_t step,
@@ -399,7 +399,7 @@ bool gm_broker_step_computed_by(const struct gm_broker_job *job, uint32_t step,
     for (size_t i = 0; found && i < job->provenance[at]->author_count; i++) {
         const struct gm_broker_author *author = &job->provenance[at]->authors[i];
         if (gm_key_public_equal(&author->key, key))
-            return (author->computed & bit_of(step)) != 0;
+            return (author->computed & step_bit_mask(step)) != 0;
     }
     return false;
 }
@@ -444,7 +444,7 @@ void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struc
     size_t count = STEPS;
     while (count > 0 && gm_hash_equal(&block->roots[count - 1], &unknown))
         count--;
-    const bool single = block->single != steps_of(block, GM_BROKER_STEPS_UNVERIFIED);
+    const bool single = block->single != block_steps_mask(block, GM_BROKER_STEPS_UNVERIFIED);
     bool confirmers = false;
     for (size_t i = 0; i < block->author_count; i++)
         confirmers |= !gm_schema_is_zero(confirmer_fields, &block->authors[i]);
@@ -508,12 +508,12 @@ enum gm_status gm_broker_provenance_load(struct gm_broker *broker, const struct 
         memcpy(block->roots, roots.data, roots.size_bytes);
     GM_TRY(gm_cbor_map_key(r, 1, "doubtful steps"));
     GM_TRY(gm_cbor_read_u64(r, "doubtful steps", &doubtful));
-    doubtful_set(job, block, doubtful);
+    doubtful_steps_set(job, block, doubtful);
     GM_TRY(gm_cbor_map_key(r, 2, "stale steps"));
     GM_TRY(gm_cbor_read_u64(r, "stale steps", &block->stale));
     GM_TRY(authors_read(block, r));
     /* This is the default if key 4 is absent. */
-    block->single = steps_of(block, GM_BROKER_STEPS_UNVERIFIED);
+    block->single = block_steps_mask(block, GM_BROKER_STEPS_UNVERIFIED);
     if (gm_cbor_map_try_key(r, 4))
         GM_TRY(gm_cbor_read_u64(r, "single steps", &block->single));
     if (!gm_cbor_map_try_key(r, 5))
@@ -544,9 +544,9 @@ enum gm_status gm_broker_trusted_load(struct gm_broker *broker, const struct gm_
         GM_TRY(author_get(block, &worker, &author));
         if (step == job->step) /* The current step's results are still among the job's tasks. */
             break;
-        author->computed |= bit_of(step);
-        author->unverified |= bit_of(step);
-        block->single |= bit_of(step);
+        author->computed |= step_bit_mask(step);
+        author->unverified |= step_bit_mask(step);
+        block->single |= step_bit_mask(step);
     }
     return GM_OK;
 }

@@ -81,13 +81,12 @@ enum gm_broker_steps {
     GM_BROKER_STEPS_SINGLE,
 };
 /* Returns the first step of the kind `which` in [from, end), or `end` if there is none. */
-uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_broker_steps which,
-                                   uint32_t from, uint32_t end);
-uint32_t gm_broker_provenance_count(const struct gm_broker_job *job, enum gm_broker_steps which,
-                                    uint32_t from, uint32_t end);
+uint32_t gm_broker_provenance_first_step(const struct gm_broker_job *job,
+                                         enum gm_broker_steps which, uint32_t from, uint32_t end);
+uint32_t gm_broker_provenance_step_count(const struct gm_broker_job *job,
+                                         enum gm_broker_steps which, uint32_t from, uint32_t end);
 /* Returns the step after the last doubtful one in [from, end), or `from` if there is none. */
-uint32_t gm_broker_provenance_doubt_end(const struct gm_broker_job *job, uint32_t from,
-                                        uint32_t end);
+uint32_t gm_broker_doubtful_steps_end(const struct gm_broker_job *job, uint32_t from, uint32_t end);
 bool gm_broker_provenance_is(const struct gm_broker_job *job, enum gm_broker_steps which,
                              uint32_t step);
 

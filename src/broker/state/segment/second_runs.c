@@ -10,7 +10,8 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 
-bool gm_broker_is_twin(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+bool gm_broker_is_parallel_replay(const struct gm_broker_job *job,
+                                  const struct gm_broker_segment *run)
 {
     return run->plan.purpose == GM_SEGMENT_REPLAY && run->plan.untraced &&
            gm_broker_unit(job)->chained;
@@ -46,11 +47,11 @@ static bool had_same_input(const struct gm_broker_segment *segment,
     /* A claim comes from a first worker, which is given no generated answers. */
     if (second->is_claim)
         return gm_feed_equal(&own.fed.feed, &other.fed.feed);
-    return gm_broker_fed_same_input(&own, &other);
+    return gm_broker_fed_steps_share_input(&own, &other);
 }
 
-struct gm_broker_overlap gm_broker_overlap(const struct gm_broker_segment *segment,
-                                           const struct gm_broker_segment *second)
+struct gm_broker_overlap gm_broker_runs_compare(const struct gm_broker_segment *segment,
+                                                const struct gm_broker_segment *second)
 {
     const uint32_t first = (uint32_t)gm_u64_max(segment->plan.first, second->plan.first);
     const uint32_t end =
@@ -105,8 +106,8 @@ bool gm_broker_run_contradicted(const struct gm_broker_job *job,
         const struct gm_broker_segment *segment = first ? run : job->segments.at[i];
         const struct gm_broker_segment *second = first ? job->segments.at[i] : run;
         if (!second->is_claim && !gm_broker_is_challenger(second) &&
-            gm_broker_overlap(segment, second).differs &&
-            gm_broker_dispute_of(job, segment) == NULL)
+            gm_broker_runs_compare(segment, second).differs &&
+            gm_broker_challenger_of(job, segment) == NULL)
             return true;
     }
     return false;
@@ -118,10 +119,10 @@ static bool will_check_segment(const struct gm_broker *broker, const struct gm_b
                                const struct gm_broker_segment *segment,
                                const struct gm_broker_segment *second)
 {
-    const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
+    const struct gm_broker_overlap overlap = gm_broker_runs_compare(segment, second);
     if (overlap.differs)
         return !gm_broker_is_challenger(second) && !second->demoted &&
-               gm_broker_dispute_of(job, segment) == NULL;
+               gm_broker_challenger_of(job, segment) == NULL;
     return overlap.exists && (gm_broker_may_confirm(broker, job, segment, second) ||
                               (!segment->adopted && !gm_broker_is_challenger(second)));
 }
@@ -161,15 +162,15 @@ const struct gm_broker_segment *gm_broker_twin_at(const struct gm_broker_job *jo
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
-        if (gm_broker_is_twin(job, run) && run->plan.first + run->matched <= step &&
+        if (gm_broker_is_parallel_replay(job, run) && run->plan.first + run->matched <= step &&
             step < gm_broker_run_possible_end_step(run))
             return run;
     }
     return NULL;
 }
 
-bool gm_broker_has_twin_at(const struct gm_broker_job *job, const struct gm_broker_parked *request,
-                           uint32_t step)
+bool gm_broker_requester_replays_step(const struct gm_broker_job *job,
+                                      const struct gm_broker_parked *request, uint32_t step)
 {
     const struct gm_broker_segment *twin = gm_broker_twin_at(job, step);
     if (step == job->step && gm_broker_divergence_claimed(job))
@@ -191,8 +192,8 @@ bool gm_broker_segment_is_in_weights(const struct gm_broker_job *job,
            gm_broker_provenance_gave(job, end - 1, gm_broker_segment_state(segment, end));
 }
 
-bool gm_broker_recheck_unconfirmed(const struct gm_broker_job *job,
-                                   const struct gm_broker_segment *segment, uint32_t step)
+bool gm_broker_recheck_is_unconfirmed(const struct gm_broker_job *job,
+                                      const struct gm_broker_segment *segment, uint32_t step)
 {
     if (!job->loaded || !segment->rechecks || segment->second != GM_BROKER_SECOND_REQUIRED ||
         step >= gm_broker_job_head(job))
@@ -233,7 +234,7 @@ bool gm_broker_second_run_needs_reserve(const struct gm_broker_job *job,
     bool reserved = segment->second == GM_BROKER_SECOND_REQUIRED;
     for (size_t i = 0; reserved && i < job->segments.count; i++) {
         const struct gm_broker_segment *second = job->segments.at[i];
-        const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
+        const struct gm_broker_overlap overlap = gm_broker_runs_compare(segment, second);
         reserved = !overlap.exists || second->demoted ||
                    (overlap.differs && gm_broker_is_challenger(second));
     }
@@ -245,7 +246,7 @@ bool gm_broker_second_run_needs_reserve(const struct gm_broker_job *job,
 uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,
                                          const struct gm_broker_segment *segment)
 {
-    if (gm_broker_rerun_dispute(job, segment) != NULL)
+    if (gm_broker_dispute_of_rerun(job, segment) != NULL)
         return 0;
     const uint64_t flops = gm_broker_segment_flops(job, segment);
     const uint64_t own = segment->lease->verdict == GM_VERDICT_ACCEPTED ? 0 : flops;

@@ -8,7 +8,8 @@
 
 /* Returns whether the run is a twin: a second run without audits, which is paid only for steps that
    the job also has from another run. */
-bool gm_broker_is_twin(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+bool gm_broker_is_parallel_replay(const struct gm_broker_job *job,
+                                  const struct gm_broker_segment *run);
 bool gm_broker_is_named_second(const struct gm_broker_job *job, const struct gm_key_public *key);
 /* Returns whether the key is a trusted worker's, or the one that the buyer has named to check the
    job. */
@@ -23,8 +24,8 @@ struct gm_broker_overlap {
     uint32_t end; /* The runs agree on their common steps before this one. */
 };
 /* Compares a training segment with a second run. For any other pair, `exists` is false. */
-struct gm_broker_overlap gm_broker_overlap(const struct gm_broker_segment *segment,
-                                           const struct gm_broker_segment *second);
+struct gm_broker_overlap gm_broker_runs_compare(const struct gm_broker_segment *segment,
+                                                const struct gm_broker_segment *second);
 /* Returns whether the second run's worker is one whose agreement counts as confirming the
    segment. */
 bool gm_broker_second_run_is_eligible(const struct gm_broker *broker,
@@ -49,8 +50,8 @@ bool gm_broker_second_run_wanted(const struct gm_broker *broker, const struct gm
 const struct gm_broker_segment *gm_broker_twin_at(const struct gm_broker_job *job, uint32_t step);
 /* Returns whether the requesting worker runs the twin, or simultaneous second run, of this step,
    and so cannot also be its first worker. */
-bool gm_broker_has_twin_at(const struct gm_broker_job *job, const struct gm_broker_parked *request,
-                           uint32_t step);
+bool gm_broker_requester_replays_step(const struct gm_broker_job *job,
+                                      const struct gm_broker_parked *request, uint32_t step);
 
 /* Returns whether the job's newest weights still derive from the result of this adopted segment. */
 bool gm_broker_segment_is_in_weights(const struct gm_broker_job *job,
@@ -59,8 +60,8 @@ bool gm_broker_segment_is_in_weights(const struct gm_broker_job *job,
 /* Returns whether the step counts as clean only because this segment has recomputed it, and the
    second worker that the buyer requires has not confirmed that. The original cheater may have run
    this segment too. */
-bool gm_broker_recheck_unconfirmed(const struct gm_broker_job *job,
-                                   const struct gm_broker_segment *segment, uint32_t step);
+bool gm_broker_recheck_is_unconfirmed(const struct gm_broker_job *job,
+                                      const struct gm_broker_segment *segment, uint32_t step);
 /* Returns whether the budget must reserve pay for a required second run of the segment that has not
    begun. */
 bool gm_broker_second_run_needs_reserve(const struct gm_broker_job *job,

@@ -200,7 +200,7 @@ static const struct gm_schema_field block_fields[] = {
 };
 
 /* Returns one block's slice of an array that has `step_bytes` for each step. */
-static struct gm_bytes block_part(const struct gm_buf *all, uint32_t block, size_t step_bytes)
+static struct gm_bytes block_slice(const struct gm_buf *all, uint32_t block, size_t step_bytes)
 {
     const size_t most = BLOCK_STEPS * step_bytes, at = (block - 1) * most;
     return at < all->size_bytes
@@ -214,9 +214,9 @@ static enum gm_status block_put(const struct gm_broker_segment *segment, uint32_
     struct block stored = {.bytes = gm_broker_text_view(&segment->encoding)};
     struct gm_buf value;
     if (block > 0)
-        stored = (struct block){block_part(&segment->links, block, sizeof(struct gm_broker_link)),
-                                block_part(&segment->losses, block, GM_BROKER_LOSSES_BYTES),
-                                block_part(&segment->fed, block, GM_BROKER_FED_STEP_BYTES)};
+        stored = (struct block){block_slice(&segment->links, block, sizeof(struct gm_broker_link)),
+                                block_slice(&segment->losses, block, GM_BROKER_LOSSES_BYTES),
+                                block_slice(&segment->fed, block, GM_BROKER_FED_STEP_BYTES)};
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
     gm_schema_put(block_fields, &stored, &value);
     const enum gm_status status =

@@ -75,7 +75,7 @@ enum gm_status gm_broker_segment_remove(struct gm_broker *broker, struct gm_brok
         if (job->segments.at[i] == segment)
             gm_list_remove((void **)job->segments.at, &job->segments.count, i);
     }
-    gm_broker_segment_touch(job, segment);
+    gm_broker_segment_mark_changed(job, segment);
     segment->lease->segment = NULL;
     gm_broker_segment_free(segment);
     broker->out->sweep = true;
@@ -89,13 +89,13 @@ struct gm_broker_segment *gm_broker_segment_find(const struct gm_broker *broker,
     return found == NULL ? NULL : found->segment;
 }
 
-void gm_broker_segment_touch(struct gm_broker_job *job, struct gm_broker_segment *segment)
+void gm_broker_segment_mark_changed(struct gm_broker_job *job, struct gm_broker_segment *segment)
 {
     gm_broker_mark_set(&segment->lease->mark);
     job->touched = job->dirty = job->news = true;
 }
 
-void gm_broker_segments_discount(struct gm_broker_job *job, uint32_t steps)
+void gm_broker_segment_totals_reduce(struct gm_broker_job *job, uint32_t steps)
 {
     struct gm_broker_segmenting *all = &job->segments;
     steps = gm_broker_unit(job)->segment_steps(job, steps);
@@ -161,7 +161,7 @@ uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment)
     return segment->lease->task.step;
 }
 
-bool gm_broker_segment_was_train(const struct gm_broker_segment *segment)
+bool gm_broker_segment_began_as_training(const struct gm_broker_segment *segment)
 {
     return segment->plan.purpose == GM_SEGMENT_TRAIN || segment->demoted;
 }
@@ -169,7 +169,7 @@ bool gm_broker_segment_was_train(const struct gm_broker_segment *segment)
 const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *job,
                                                    const struct gm_broker_segment *segment)
 {
-    if (!(gm_broker_segment_was_train(segment) || segment->hands_over) ||
+    if (!(gm_broker_segment_began_as_training(segment) || segment->hands_over) ||
         !gm_segment_result_is_uploaded(&segment->plan, gm_broker_segment_recipe(job),
                                        gm_broker_segment_done(segment)))
         return NULL;
@@ -276,11 +276,11 @@ static bool has_losses(const struct gm_broker_segment *segment)
            (size_t)gm_broker_segment_done(segment) * GM_BROKER_LOSSES_BYTES;
 }
 
-static enum gm_status fed_append(struct gm_broker_segment *segment, const struct gm_step_fed *fed,
-                                 uint64_t flops)
+static enum gm_status fed_step_append(struct gm_broker_segment *segment,
+                                      const struct gm_step_fed *fed, uint64_t flops)
 {
     uint8_t bytes[GM_BROKER_FED_STEP_BYTES];
-    gm_broker_fed_store(
+    gm_broker_fed_step_encode(
         &(struct gm_broker_fed_step){gm_step_fed_stored_form(fed), segment->next.blob, flops},
         bytes);
     gm_buf_append(&segment->fed, bytes, sizeof bytes);
@@ -295,11 +295,11 @@ enum gm_status gm_broker_segment_append(const struct gm_broker_job *job,
     const struct gm_segment_head before =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
     const struct gm_segment_head head =
-        gm_segment_head_add(&segment->plan, &job->sizes.cost, &before, commit);
+        gm_segment_head_after_step(&segment->plan, &job->sizes.cost, &before, commit);
     const struct gm_broker_link link = {head.chain, head.state};
     uint8_t losses[GM_BROKER_LOSSES_BYTES];
     if (job->recipe.fed)
-        GM_TRY(fed_append(segment, &commit->fed, head.fed_flops));
+        GM_TRY(fed_step_append(segment, &commit->fed, head.fed_flops));
     if (commit->fed.feed.lengths != NULL)
         segment->decode_flops +=
             head.last_flops - gm_feed_flops(&job->sizes.cost.fed, &commit->fed.feed, false);
@@ -313,7 +313,8 @@ enum gm_status gm_broker_segment_append(const struct gm_broker_job *job,
     return segment->links.status;
 }
 
-static const struct gm_broker_link *link_of(const struct gm_broker_segment *segment, uint32_t step)
+static const struct gm_broker_link *step_chain_link(const struct gm_broker_segment *segment,
+                                                    uint32_t step)
 {
     assert(step >= segment->plan.first && step < gm_broker_segment_end(segment));
     return (const struct gm_broker_link *)segment->links.data + (step - segment->plan.first);
@@ -323,7 +324,7 @@ const struct gm_hash *gm_broker_segment_state(const struct gm_broker_segment *se
                                               uint32_t step)
 {
     return step == segment->plan.first ? &segment->lease->inputs_root
-                                       : &link_of(segment, step - 1)->state;
+                                       : &step_chain_link(segment, step - 1)->state;
 }
 
 static const uint8_t *losses_of(const struct gm_broker_segment *segment, uint32_t step)
@@ -337,10 +338,10 @@ bool gm_broker_step_agrees(const struct gm_broker_segment *a, const struct gm_br
                            uint32_t step)
 {
     if (!a->plan.untraced && !b->plan.untraced && a->plan.first == b->plan.first)
-        return gm_hash_equal(&link_of(a, step)->chain, &link_of(b, step)->chain);
+        return gm_hash_equal(&step_chain_link(a, step)->chain, &step_chain_link(b, step)->chain);
     const struct gm_broker_fed_step fed[] = {gm_broker_segment_fed(a, step),
                                              gm_broker_segment_fed(b, step)};
-    return gm_hash_equal(&link_of(a, step)->state, &link_of(b, step)->state) &&
+    return gm_hash_equal(&step_chain_link(a, step)->state, &step_chain_link(b, step)->state) &&
            gm_hash_equal(&fed[0].fed.results, &fed[1].fed.results) &&
            (!has_losses(a) || !has_losses(b) ||
             memcmp(losses_of(a, step), losses_of(b, step), GM_BROKER_LOSSES_BYTES) == 0);

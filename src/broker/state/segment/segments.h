@@ -73,7 +73,7 @@ enum gm_broker_dispute_phase {
 };
 
 struct gm_broker_stage {
-    enum gm_broker_dispute_phase phase; /* Only gm_broker_dispute_enter changes this. */
+    enum gm_broker_dispute_phase phase; /* Only gm_broker_dispute_phase_set changes this. */
     struct gm_query_place place; /* Where the two sides' results differ, as far as that is known. */
     uint64_t asked_unix_ms;      /* The deadline of the current stage counts from this time. */
 };
@@ -157,7 +157,8 @@ struct gm_broker_segment {
     /* The losses of each committed step. It is empty if the segment began under store version 10 or
        older. */
     struct gm_buf losses;
-    /* If the buyer feeds the job, each committed step's data as gm_broker_fed_store writes it. */
+    /* If the buyer feeds the job, each committed step's data as gm_broker_fed_step_encode writes
+     * it. */
     struct gm_buf fed;
     /* The buyer's data that the worker was given for its next, uncommitted step. */
     struct gm_broker_fed_step next;
@@ -311,11 +312,11 @@ void gm_broker_segment_free(struct gm_broker_segment *segment); /* NULL is allow
 /* Returns the lease's segment, or NULL if there is no such lease or it has its final verdict. */
 struct gm_broker_segment *gm_broker_segment_find(const struct gm_broker *broker,
                                                  const struct gm_broker_id *lease);
-void gm_broker_segment_touch(struct gm_broker_job *job, struct gm_broker_segment *segment);
+void gm_broker_segment_mark_changed(struct gm_broker_job *job, struct gm_broker_segment *segment);
 
 /* Subtracts discarded steps from the job's verification counts, on the cautious assumption that
    they were the most closely checked ones. */
-void gm_broker_segments_discount(struct gm_broker_job *job, uint32_t steps);
+void gm_broker_segment_totals_reduce(struct gm_broker_job *job, uint32_t steps);
 
 enum gm_status gm_broker_query_add(struct gm_broker_segment *segment,
                                    struct gm_broker_query **out) GM_MUST_USE;
@@ -341,7 +342,7 @@ bool gm_broker_is_diloco(const struct gm_broker_job *job);
    that it evaluates. */
 uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment);
 /* Returns whether the run was leased as a training segment, even if it has lost a race since. */
-bool gm_broker_segment_was_train(const struct gm_broker_segment *segment);
+bool gm_broker_segment_began_as_training(const struct gm_broker_segment *segment);
 /* Returns the program whose outputs the worker uploads as the segment's result, or NULL if it
    uploads none. */
 const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *job,

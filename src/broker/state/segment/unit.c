@@ -6,7 +6,7 @@
 
 /* ---- ordinary jobs, which advance in steps ---- */
 
-static const struct gm_recipe *steps_recipe(const struct gm_broker_job *job)
+static const struct gm_recipe *step_segment_recipe(const struct gm_broker_job *job)
 {
     return &job->recipe;
 }
@@ -21,7 +21,7 @@ static const struct gm_program *steps_result_program(const struct gm_broker_job 
     return job->programs.update;
 }
 
-static struct gm_task_id steps_task(const struct gm_broker_job *job, uint32_t first)
+static struct gm_task_id step_segment_task_id(const struct gm_broker_job *job, uint32_t first)
 {
     (void)job;
     return (struct gm_task_id){GM_TASK_GRADIENT, first, 0, 0};
@@ -33,7 +33,8 @@ static uint32_t steps_segment_step_count(const struct gm_broker_job *job, uint32
     return count;
 }
 
-static const char *steps_name(struct gm_task_id task, char out[static GM_BROKER_SEGMENT_NAME_SIZE])
+static const char *step_segment_name(struct gm_task_id task,
+                                     char out[static GM_BROKER_SEGMENT_NAME_SIZE])
 {
     (void)snprintf(out, GM_BROKER_SEGMENT_NAME_SIZE, "the segment from step %u", task.step);
     return out;
@@ -46,12 +47,12 @@ static const struct gm_broker_unit steps = {
     .chained = true,
     .divisible = true,
     .early_weights = true,
-    .segment_recipe = steps_recipe,
+    .segment_recipe = step_segment_recipe,
     .segment_roots = steps_root_count,
     .segment_result = steps_result_program,
-    .segment_task = steps_task,
+    .segment_task = step_segment_task_id,
     .segment_steps = steps_segment_step_count,
-    .segment_name = steps_name,
+    .segment_name = step_segment_name,
 };
 
 static const struct gm_broker_unit fed_steps = {
@@ -62,17 +63,17 @@ static const struct gm_broker_unit fed_steps = {
     .chained = true,
     .segment_kinds = 1u << GM_TASK_GRADIENT,
     .divisible = true,
-    .segment_recipe = steps_recipe,
+    .segment_recipe = step_segment_recipe,
     .segment_roots = steps_root_count,
     .segment_result = steps_result_program,
-    .segment_task = steps_task,
+    .segment_task = step_segment_task_id,
     .segment_steps = steps_segment_step_count,
-    .segment_name = steps_name,
+    .segment_name = step_segment_name,
 };
 
 /* ---- DiLoCo jobs, which advance in rounds ---- */
 
-static const struct gm_recipe *rounds_recipe(const struct gm_broker_job *job)
+static const struct gm_recipe *diloco_segment_recipe(const struct gm_broker_job *job)
 {
     return &job->segments.inner;
 }
@@ -88,7 +89,7 @@ static const struct gm_program *rounds_result_program(const struct gm_broker_job
     return job->programs.diloco[GM_DILOCO_PACK];
 }
 
-static struct gm_task_id rounds_task(const struct gm_broker_job *job, uint32_t first)
+static struct gm_task_id diloco_segment_task_id(const struct gm_broker_job *job, uint32_t first)
 {
     return gm_diloco_run_at(&job->recipe.diloco, first).task;
 }
@@ -98,7 +99,8 @@ static uint32_t rounds_inner_step_count(const struct gm_broker_job *job, uint32_
     return job->recipe.diloco.replicas * gm_diloco_steps_after(&job->recipe.diloco, count);
 }
 
-static const char *rounds_name(struct gm_task_id task, char out[static GM_BROKER_SEGMENT_NAME_SIZE])
+static const char *diloco_segment_name(struct gm_task_id task,
+                                       char out[static GM_BROKER_SEGMENT_NAME_SIZE])
 {
     const size_t size = GM_BROKER_SEGMENT_NAME_SIZE;
     if (task.kind == GM_TASK_EVALUATE)
@@ -116,12 +118,12 @@ static const struct gm_broker_unit rounds = {
     .features = GM_FEATURE_DILOCO,
     .segment_kinds = 1u << GM_TASK_GRADIENT | 1u << GM_TASK_EVALUATE,
     .awaits_evaluations = true,
-    .segment_recipe = rounds_recipe,
+    .segment_recipe = diloco_segment_recipe,
     .segment_roots = rounds_root_count,
     .segment_result = rounds_result_program,
-    .segment_task = rounds_task,
+    .segment_task = diloco_segment_task_id,
     .segment_steps = rounds_inner_step_count,
-    .segment_name = rounds_name,
+    .segment_name = diloco_segment_name,
 };
 
 const struct gm_broker_unit *gm_broker_unit(const struct gm_broker_job *job)

@@ -105,7 +105,7 @@ static inline void gm_wgmma_commit()
     fake_multiplying[threadIdx.x].open = false;
 }
 
-static inline void fake_product_end(const fake_product &p)
+static inline void fake_wgmma_complete(const fake_product &p)
 {
     fake_operands x;
     if (fake_operands_read(p.a, p.b, x) != p.hash)
@@ -113,13 +113,13 @@ static inline void fake_product_end(const fake_product &p)
     fake_wgmma(&x, p.c);
 }
 
-template <int sets> static inline void gm_wgmma_await_but(float[24][4])
+template <int sets> static inline void gm_wgmma_groups_wait(float[24][4])
 {
     auto &mine = fake_multiplying[threadIdx.x];
     unsigned left = 0;
     for (unsigned i = 0; i < mine.count; i++) {
         if (mine.closed - mine.products[i].set > sets)
-            fake_product_end(mine.products[i]);
+            fake_wgmma_complete(mine.products[i]);
         else
             mine.products[left++] = mine.products[i];
     }
