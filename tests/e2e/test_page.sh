@@ -11,10 +11,11 @@ market_open "$1"
 job_write plain 8 2 0
 broker_start --http 127.0.0.1:0 --price 1 --currency '</script><img src=x onerror=a>'
 operate credit "$dir/requester.key.pub" 5 >/dev/null || fail "no credits"
-worker_start house
-worker_start a --http 127.0.0.1:0 --label '<b>pod</b>'
 job=$(ask submit "$dir/plain.json" --budget 1 --json | text_field job)
 [ -n "$job" ] || fail "no job was submitted"
+sleep 1 # The broker's wall clock has whole seconds, and a job needs a duration to show one.
+worker_start house
+worker_start a --http 127.0.0.1:0 --label '<b>pod</b>'
 job_wait
 market_fetch
 finish TERM house
