@@ -27,7 +27,7 @@ cat >pod.setup <<END
 set -e
 mount -t tmpfs -o size=16m,mode=755 tmpfs $dir/disk
 cd $dir/disk
-mkdir -p root workspace old proc dev run/sshd .$dir
+mkdir -p root workspace old proc sys dev run/sshd .$dir
 for name in usr etc bin sbin lib lib64; do
     if [ -L /\$name ]; then cp -P /\$name .; elif [ -d /\$name ]; then mkdir \$name && mount --rbind /\$name \$name && mount -o remount,bind,ro \$name; fi
 done
@@ -35,6 +35,7 @@ cp $dir/pod.config $dir/pod.keys $dir/host_key .$dir
 mount --bind $dir/volume workspace
 mount --rbind /dev dev
 mount -t proc proc proc
+mount --rbind /sys sys # Containers have it, and PoCL aborts without the sizes of memory there.
 echo '. ~/.bashrc' >root/.profile
 printf '%s\n' '[ -z "\$PS1" ] && return' 'source /root/rp_environment' >root/.bashrc
 printf 'export %s\n' HF_ENDPOINT=$hub LD_LIBRARY_PATH=/usr/local/nvidia/lib64 RUNPOD_API_KEY=secret >root/rp_environment
