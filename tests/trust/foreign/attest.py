@@ -78,7 +78,7 @@ def open_token(token):
     assert unprotected == {} and set(header) == {1, 4, 16} and header[1] == -19
     assert set(claims) == claims_of(kind)
     body = claims[BODY[kind]]
-    later = {7} if kind == "challenge" and body.get(7) in (2, 3) else set()
+    later = {7} if kind == "challenge" and body.get(7) in (2, 3, 5, 6, 7) else set()
     later |= {11, 12} if kind == "lease" and body.get(11) else set()
     assert set(body) == set(range(1, BODY_KEYS[kind] + 1)) | later
     assert claims[265] == "urn:gradmill:%s:1" % kind
