@@ -22,8 +22,8 @@ static bool audit_detects_lie(struct kit_worker *worker, uint32_t seed, enum gm_
             query->challenges[kept++] = query->challenges[i];
     }
     query->challenge_count = kept;
-    MUST(kit_answer(&q));
-    MUST(kit_check(&q, gm_buf_view(&q.evidence)));
+    MUST(kit_evidence_make(&q));
+    MUST(kit_evidence_check(&q, gm_buf_view(&q.evidence)));
     kit_query_fini(&q);
     return q.result.outcome == GM_AUDIT_WRONG;
 }
@@ -34,7 +34,7 @@ static void rate_print(struct kit_job *job, enum gm_lie lie, enum gm_task_kind k
     struct kit_worker worker;
     uint32_t found = 0;
     kit_worker_open(&worker, job, 1, lie);
-    kit_run(&worker, STEP - (lie == GM_LIE_GRADIENT), 1 + (lie == GM_LIE_GRADIENT));
+    kit_segment_run(&worker, STEP - (lie == GM_LIE_GRADIENT), 1 + (lie == GM_LIE_GRADIENT));
     for (uint32_t seed = 0; seed < audits; seed++)
         found += audit_detects_lie(&worker, seed, kind);
     (void)printf("  %-10s %-10s %.3f\n", gm_task_kind_name(kind), gm_lie_name(lie),
@@ -54,10 +54,10 @@ static void idle_detection_print(struct kit_job *job, uint32_t layers, uint32_t 
     (void)snprintf(name, sizeof name, "h.%u.", layers - 1);
     for (uint32_t i = 0; i < job->recipe->state_count; i++) {
         if (strstr(update->outputs[i].name, name) != NULL)
-            kit_job_fill(job, STEP, i, 0);
+            kit_state_tensor_fill(job, STEP, i, 0);
     }
     kit_worker_open(&worker, job, 1, GM_LIE_NONE);
-    kit_run(&worker, STEP, 2);
+    kit_segment_run(&worker, STEP, 2);
     for (uint32_t seed = 0; seed < audits; seed++)
         idle += kit_audit(&worker, STEP + 1, seed).idle;
     (void)printf("  %u layers of zeros: idle %.3f\n", layers, (double)idle / audits);
@@ -106,7 +106,8 @@ static void overhead_print(struct kit_shape shape)
     kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
     for (uint32_t i = 0; i < 30 * KIT_STEPS; i++) {
         if (i % KIT_STEPS == 0)
-            kit_begin(&worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = 1}, NULL);
+            kit_segment_begin(&worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = 1},
+                              NULL);
         const double start = cpu_ms();
         tasks_run(&worker, i % KIT_STEPS);
         const double middle = cpu_ms();

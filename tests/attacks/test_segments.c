@@ -105,11 +105,11 @@ static void idle_work_found_expect(struct kit_shape shape, uint32_t bits)
     struct kit_worker worker;
     kit_job_open(&job, shape);
     for (uint32_t i = 0; i < job.recipe->state_count; i++)
-        kit_job_fill(&job, 1, i, bits);
+        kit_state_tensor_fill(&job, 1, i, bits);
     kit_worker_open(&worker, &job, 1, KIT_LIE);
     /* A worker that cheats does not report the NaN. */
-    kit_flip(&worker, (struct kit_flip){.task = {GM_TASK_UPDATE, 0, 0, 0}});
-    kit_run(&worker, 1, 2);
+    kit_bit_flip_set(&worker, (struct kit_flip){.task = {GM_TASK_UPDATE, 0, 0, 0}});
+    kit_segment_run(&worker, 1, 2);
     uint32_t idle = 0;
     for (uint32_t seed = 0; seed < 20; seed++) {
         const struct gm_evidence_result result = kit_audit(&worker, 2, seed);

@@ -29,7 +29,7 @@ static void queries_open(void)
     kit_job_open(
         &job, (struct kit_shape){.shards = 1, .eval_every = 1, .width = 8, .layers = 1, .seq = 4});
     kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
-    kit_run(&worker, 0, 1);
+    kit_segment_run(&worker, 0, 1);
     kit_audit_init(&queries[0], &worker, 0, 1);
     kit_query_init(&queries[1], &worker, 0, GM_QUERY_TRACE);
     kit_query_init(&queries[2], &worker, 0, GM_QUERY_CHUNKS);
@@ -37,7 +37,7 @@ static void queries_open(void)
     for (place->task = 1; job.composed.programs.gradient->nodes[place->node].op != GM_OP_MATMUL;)
         place->node++;
     for (int i = 0; i < QUERIES; i++)
-        MUST(kit_answer(&queries[i]));
+        MUST(kit_evidence_make(&queries[i]));
     (void)atexit(queries_close);
 }
 
@@ -48,7 +48,7 @@ static void evidence_check(struct kit_query *q, struct gm_bytes evidence)
     const bool honest = gm_bytes_equal(sides[0], sides[1]);
     struct gm_evidence_difference difference;
     if (q->asked.query.kind == GM_QUERY_AUDIT) {
-        MUST(kit_check(q, evidence));
+        MUST(kit_evidence_check(q, evidence));
         assert(q->result.outcome == (honest ? GM_AUDIT_RIGHT : GM_AUDIT_UNANSWERED));
         return;
     }
