@@ -22,8 +22,8 @@
 #define GM_TC_25   3u /* the profile tensor25/2 */
 #define GM_TC_24   4u
 
-#define GM_TC_TERMS 16u /* the products in one gm_tc_dot_accumulate: one step of 16, or two of 8   \
-                         */
+/* One gm_tc_dot_accumulate adds this many products: one step of 16, or two steps of 8. */
+#define GM_TC_TERMS 16u
 
 /* In a masked operand, this NaN pattern marks a term that is to be skipped. No operation ever
    stores it as a result. */
