@@ -49,12 +49,16 @@ struct shape {
     bool turned, extras;
 };
 
-/* These shapes cover partial tiles, rows shared by threads, wide work items, several passes over K,
-   and two summation segments. */
+/* These shapes cover partial tiles, several passes over K and two summation segments, both with A
+   and with B as the operand that threads share. They also divide each operand among work items. */
 static const struct shape SHAPES[] = {
-    {1, 1, 1, 1, false, false},     {33, 47, 130, 1, true, true},  {270, 35, 128, 3, false, true},
-    {12, 130, 257, 1, true, false}, {11, 12, 4200, 2, true, true}, {2, 3, 131072, 1, false, false},
-    {3, 2, 131200, 1, true, true},  {9, 33, 192, 1, true, false},  {9, 33, 193, 1, false, true},
+    {1, 1, 1, 1, false, false},      {33, 47, 130, 1, true, true},
+    {270, 35, 128, 3, false, true},  {12, 130, 257, 1, true, false},
+    {11, 12, 4200, 2, true, true},   {2, 3, 131072, 1, false, false},
+    {3, 2, 131200, 1, true, true},   {9, 33, 192, 1, true, false},
+    {9, 33, 193, 1, false, true},    {5, 200, 2100, 1, true, true},
+    {200, 5, 2100, 1, false, true},  {70, 135, 130, 5, true, true},
+    {130, 270, 64, 5, false, false}, {2, 5, 131200, 2, true, true},
 };
 
 static void shape_check(const struct gm_int8_kernels *kernels, const char *name,

@@ -1,7 +1,7 @@
 /* Cache blocking and threading for the int8 matmul. K is split into passes. In each pass, all
-   threads first quantize A together. Then each work item quantizes some columns of B, straight from
-   the stored weights, and multiplies its rows of A by them. Partial sums are kept in C between
-   passes. */
+   threads first quantize one operand together, the shared one. Then each work item quantizes some
+   lines (rows of A or columns of B) of the other operand, its own, and multiplies them by the
+   shared lines. Partial sums are kept in C between passes. */
 #include "backends/cpu/int8.h"
 
 #include <string.h>
@@ -11,16 +11,16 @@
 
 enum {
     LINES = GM_INT8_LINES,
-    /* A pass covers few enough blocks of K that a work item's columns stay in its core's cache. */
+    /* A pass covers few enough blocks of K that a work item's own lines stay in the L2 cache. */
     PASS_BLOCKS = 16,
-    PANELS_MAX = 2, /* the most panels of 32 columns in one work item */
-    /* A work item needs this many rows to pay off, since quantizing its columns takes as long as
-       multiplying 16 rows. */
-    ROWS_MIN = 4 * LINES,
+    OWN_BYTES = 192 << 10, /* about the most that those lines take */
+    /* A work item needs this many shared lines to pay off, since quantizing its own takes as long
+       as multiplying them by a few dozen. */
+    SHARED_LINES_MIN = 4 * LINES,
     ITEMS_PER_THREAD = 4,
     SERIAL_WORK_MAX = 1 << 20,
 };
-_Static_assert(GM_DOT_SEGMENT % PASS_BLOCKS == 0, "segments end where rounds do");
+_Static_assert(GM_DOT_SEGMENT % PASS_BLOCKS == 0, "segments end where passes do");
 _Static_assert(PASS_BLOCKS *GM_INT8_BLOCK >= GM_GEMM_SEGMENT, "c may be the addend up to there");
 _Static_assert((int)LINES <= (int)GM_GEMM_PANEL_MAX, "operands gather that many lines");
 
@@ -28,12 +28,21 @@ struct job {
     const struct gm_int8_kernels *kernels;
     gm_gemm_pack *pack;
     const struct gm_gemm *gemm;
-    uint8_t *a_area, *b_area;
+    bool owns_rows; /* whether B is the shared operand, rather than A */
+    size_t shared_lines, own_lines;
+    uint8_t *shared_area, *own_areas;
     float *totals; /* the m by n sums of the segments of K finished so far */
     size_t blocks; /* the number of quantization blocks along K */
     size_t block_first, block_count;
-    size_t item_rows, item_columns;
+    size_t shared_parts, own_parts; /* a work item takes one part of each operand's lines */
 };
+
+/* The lines from `first` to before `end`. */
+struct part {
+    size_t first, end;
+};
+
+static const float ZEROS[LINES]; /* with a stride of 0, a tile of zeros */
 
 #define DECLARE(name) extern const struct gm_int8_kernels gm_int8_kernels_##name;
 DECLARE(scalar)
@@ -98,12 +107,13 @@ static void quantize(const struct job *job, bool left, size_t first, size_t bloc
     job->kernels->quantize(x, left, block_is_half_padding(job, block), out);
 }
 
-static void rows_quantize(void *ctx, size_t index, size_t thread_index)
+static void shared_quantize(void *ctx, size_t index, size_t thread_index)
 {
     const struct job *job = ctx;
     const size_t panel = index / job->block_count, block = index % job->block_count;
     (void)thread_index;
-    quantize(job, true, panel * LINES, block, panel_at(job, job->a_area, panel, block));
+    quantize(job, !job->owns_rows, panel * LINES, block,
+             panel_at(job, job->shared_area, panel, block));
 }
 
 static bool is_last_pass(const struct job *job)
@@ -111,23 +121,31 @@ static bool is_last_pass(const struct job *job)
     return job->block_first + job->block_count == job->blocks;
 }
 
-/* Ends a segment of K for `count` accumulators of one row, by adding the earlier segments' totals
-   to them. After the last segment, it also adds the bias and the addend. */
-static void segment_totals_add(const struct job *job, float *chains, size_t row, size_t col,
-                               size_t count)
+/* Ends a segment of K for one tile, by adding the earlier segments' totals to its accumulators.
+   After the last segment, it also adds the bias and the addend, and the last addition stores C. */
+static void segment_end(const struct job *job, float chains[LINES][LINES], size_t row, size_t rows,
+                        size_t col, size_t cols)
 {
-    static const float zeros[LINES];
     const struct gm_gemm *gemm = job->gemm;
-    const size_t at = row * gemm->n + col;
-    job->kernels->add(chains, job->block_first < GM_DOT_SEGMENT ? zeros : job->totals + at, count);
+    const size_t in_totals = row * gemm->n + col, in_c = row * gemm->c_row_stride + col;
+    const bool is_first = job->block_first < GM_DOT_SEGMENT;
+    const float *x = is_first ? ZEROS : job->totals + in_totals;
+    size_t x_stride = is_first ? 0 : gemm->n;
     if (!is_last_pass(job)) {
-        memcpy(job->totals + at, chains, count * sizeof *chains);
+        job->kernels->add(job->totals + in_totals, gemm->n, chains, x, x_stride, rows, cols);
         return;
     }
-    if (gemm->bias != NULL)
-        job->kernels->add(chains, gemm->bias + col, count);
-    if (gemm->addend != NULL)
-        job->kernels->add(chains, gemm->addend + row * gemm->c_row_stride + col, count);
+    if (gemm->bias != NULL) {
+        job->kernels->add(*chains, LINES, chains, x, x_stride, rows, cols);
+        x = gemm->bias + col;
+        x_stride = 0;
+    }
+    if (gemm->addend != NULL) {
+        job->kernels->add(*chains, LINES, chains, x, x_stride, rows, cols);
+        x = gemm->addend + in_c;
+        x_stride = gemm->c_row_stride;
+    }
+    job->kernels->add(gemm->c + in_c, gemm->c_row_stride, chains, x, x_stride, rows, cols);
 }
 
 /* A full row has a constant size, so the compiler inlines its memcpy. */
@@ -139,101 +157,156 @@ static void row_copy(float *to, const float *from, size_t count)
         memcpy(to, from, count * sizeof *to);
 }
 
-static void tile_run(const struct job *job, size_t row, size_t col, uint8_t *b_area, size_t b_index)
+/* Prefetches up to `count` rows of a tile in C, or in a matrix with the same layout. */
+static void tile_rows_prefetch(const struct gm_gemm *gemm, const float *matrix, size_t row,
+                               size_t count, size_t col)
 {
-    const struct gm_gemm *gemm = job->gemm;
-    const size_t rows = gm_size_min(gemm->m - row, LINES), cols = gm_size_min(gemm->n - col, LINES);
-    const bool ends =
-        is_last_pass(job) || (job->block_first + job->block_count) % GM_DOT_SEGMENT == 0;
-    float *c = gemm->c + row * gemm->c_row_stride + col;
-    _Alignas(64) float chains[LINES][LINES] = {{0}};
-    for (size_t i = 0; i < rows; i++) {
-        for (size_t j = 0; j < cols; j += 64 / sizeof *c)
-            __builtin_prefetch(c + i * gemm->c_row_stride + j, 1, 2);
-        if (job->block_first % GM_DOT_SEGMENT != 0)
-            row_copy(chains[i], c + i * gemm->c_row_stride, cols);
-    }
-    for (size_t block = 0; block < job->block_count; block++)
-        job->kernels->multiply(panel_at(job, job->a_area, row / LINES, block),
-                               panel_at(job, b_area, b_index, block),
-                               block_is_half_padding(job, block), chains);
-    for (size_t i = 0; i < rows; i++) {
-        if (ends)
-            segment_totals_add(job, chains[i], row + i, col, cols);
-        row_copy(c + i * gemm->c_row_stride, chains[i], cols);
+    for (size_t i = row; i < gm_size_min(row + count, gemm->m); i++) {
+        const uintptr_t at = (uintptr_t)(matrix + i * gemm->c_row_stride + col);
+        __builtin_prefetch((const void *)at, 0, 2);
+        __builtin_prefetch((const void *)(at + 64), 0, 2);
     }
 }
 
-static size_t b_area_bytes(const struct gm_int8_kernels *kernels, size_t blocks)
+/* Multiplies 32 rows by 32 columns for the current pass. `a` and `b` are their first panels. */
+static void tile_run(const struct job *job, size_t row, void *a, size_t col, void *b)
 {
-    return PANELS_MAX * gm_size_min(blocks, PASS_BLOCKS) * kernels->panel_bytes;
+    const struct gm_gemm *gemm = job->gemm;
+    const size_t rows = gm_size_min(gemm->m - row, LINES), cols = gm_size_min(gemm->n - col, LINES);
+    const bool resumes = job->block_first % GM_DOT_SEGMENT != 0;
+    const bool ends =
+        is_last_pass(job) || (job->block_first + job->block_count) % GM_DOT_SEGMENT == 0;
+    float *c = gemm->c + row * gemm->c_row_stride + col;
+    _Alignas(64) float chains[LINES][LINES];
+    if (resumes && (rows < LINES || cols < LINES))
+        memset(chains, 0, sizeof chains);
+    for (size_t i = 0; resumes && i < rows; i++)
+        row_copy(chains[i], c + i * gemm->c_row_stride, cols);
+    /* C is prefetched a few rows before each block, since the CPU would stall on all at once. */
+    const size_t ahead = gm_size_divide_up(LINES, job->block_count);
+    for (size_t block = 0; block < job->block_count; block++) {
+        const bool is_first = block == 0 && !resumes;
+        tile_rows_prefetch(gemm, gemm->c, row + block * ahead, ahead, col);
+        if (gemm->addend != NULL)
+            tile_rows_prefetch(gemm, gemm->addend, row + block * ahead, ahead, col);
+        job->kernels->multiply(panel_at(job, a, 0, block), panel_at(job, b, 0, block),
+                               block_is_half_padding(job, block), is_first ? ZEROS : *chains,
+                               is_first ? 0 : LINES, chains);
+    }
+    if (ends)
+        segment_end(job, chains, row, rows, col, cols);
+    for (size_t i = 0; !ends && i < rows; i++)
+        row_copy(c + i * gemm->c_row_stride, chains[i], cols);
+}
+
+/* Returns the size of 32 quantized lines in the longest pass. */
+static size_t pass_bytes(const struct job *job)
+{
+    return gm_size_min(job->blocks, PASS_BLOCKS) * job->kernels->panel_bytes;
+}
+
+static size_t own_panels_max(const struct job *job)
+{
+    return gm_size_min(gm_size_divide_up(OWN_BYTES, pass_bytes(job)),
+                       gm_size_divide_up(job->own_lines, LINES));
+}
+
+static size_t own_area_bytes(const struct job *job)
+{
+    return own_panels_max(job) * pass_bytes(job);
+}
+
+static size_t shared_area_bytes(const struct job *job)
+{
+    return gm_size_divide_up(job->shared_lines, LINES) * pass_bytes(job);
+}
+
+/* Divides `lines` as evenly as whole panels allow, and returns the part number `index`. */
+static struct part part_of(size_t lines, size_t parts, size_t index)
+{
+    const size_t panels = gm_size_divide_up(lines, LINES);
+    return (struct part){index * panels / parts * LINES,
+                         gm_size_min((index + 1) * panels / parts * LINES, lines)};
 }
 
 static void item_run(void *ctx, size_t index, size_t thread_index)
 {
     const struct job *job = ctx;
     const struct gm_gemm *gemm = job->gemm;
-    const size_t down = gm_size_divide_up(gemm->m, job->item_rows);
-    const size_t row = index % down * job->item_rows, col = index / down * job->item_columns;
-    const size_t rows = gm_size_min(gemm->m - row, job->item_rows);
-    const size_t cols = gm_size_min(gemm->n - col, job->item_columns);
-    uint8_t *b_area = job->b_area + thread_index * b_area_bytes(job->kernels, job->blocks);
-    for (size_t j = 0; j < cols; j += LINES) {
+    const struct part own = part_of(job->own_lines, job->own_parts, index / job->shared_parts);
+    const struct part shared =
+        part_of(job->shared_lines, job->shared_parts, index % job->shared_parts);
+    uint8_t *own_area = job->own_areas + thread_index * own_area_bytes(job);
+    for (size_t j = own.first; j < own.end; j += LINES) {
         for (size_t block = 0; block < job->block_count; block++)
-            quantize(job, false, col + j, block, panel_at(job, b_area, j / LINES, block));
+            quantize(job, job->owns_rows, j, block,
+                     panel_at(job, own_area, (j - own.first) / LINES, block));
     }
-    for (size_t i = 0; i < rows; i += LINES) {
-        for (size_t j = 0; j < cols; j += LINES)
-            tile_run(job, row + i, col + j, b_area, j / LINES);
+    for (size_t i = shared.first; i < shared.end; i += LINES) {
+        void *shared_panel = panel_at(job, job->shared_area, i / LINES, 0);
+        for (size_t j = own.first; j < own.end; j += LINES) {
+            void *own_panel = panel_at(job, own_area, (j - own.first) / LINES, 0);
+            if (job->owns_rows)
+                tile_run(job, j, own_panel, i, shared_panel);
+            else
+                tile_run(job, i, shared_panel, j, own_panel);
+        }
     }
+    const struct part rows = job->owns_rows ? own : shared, cols = job->owns_rows ? shared : own;
     if (gemm->finished != NULL && is_last_pass(job))
-        gemm->finished(gemm->finished_ctx, row, rows, col, cols);
+        gemm->finished(gemm->finished_ctx, rows.first, rows.end - rows.first, cols.first,
+                       cols.end - cols.first);
 }
 
-/* Chooses the size of the work items. Splitting the columns costs next to nothing, but every split
-   of the rows means that B is quantized once more. */
-static void work_item_size_choose(struct job *job, size_t thread_count)
+/* The shared operand travels between the cores' caches, so it should be the smaller one. B is
+   preferred, because the operations before and after a matmul divide their work by rows too. */
+static struct job job_of(const struct gm_int8_kernels *kernels, const struct gm_gemm *gemm)
+{
+    const bool owns_rows = gemm->n <= 2 * gemm->m;
+    return (struct job){.kernels = kernels,
+                        .gemm = gemm,
+                        .owns_rows = owns_rows,
+                        .shared_lines = owns_rows ? gemm->n : gemm->m,
+                        .own_lines = owns_rows ? gemm->m : gemm->n,
+                        .blocks = gm_size_divide_up(gemm->k, GM_INT8_BLOCK)};
+}
+
+/* Dividing the own lines costs next to nothing, but every part of the shared lines means that the
+   own ones are quantized once more. */
+static void parts_choose(struct job *job, size_t thread_count)
 {
     const size_t wanted = thread_count == 1 ? 1 : ITEMS_PER_THREAD * thread_count;
-    const size_t panels = gm_size_divide_up(job->gemm->n, LINES);
-    const size_t cuts =
-        gm_size_min(gm_size_divide_up(wanted, panels), gm_size_divide_up(job->gemm->m, ROWS_MIN));
-    job->item_columns = panels >= 2 * PANELS_MAX * wanted ? PANELS_MAX * LINES : LINES;
-    job->item_rows = gm_size_round_up(gm_size_divide_up(job->gemm->m, cuts), LINES);
-}
-
-static size_t a_area_bytes(const struct gm_int8_kernels *kernels, size_t m, size_t blocks)
-{
-    return gm_size_divide_up(m, LINES) * gm_size_min(blocks, PASS_BLOCKS) * kernels->panel_bytes;
+    const size_t panels = gm_size_divide_up(job->own_lines, LINES);
+    const size_t fitting = gm_size_divide_up(panels, own_panels_max(job));
+    job->own_parts = gm_size_min(gm_size_round_up(fitting, wanted), panels);
+    job->shared_parts = gm_size_min(gm_size_divide_up(wanted, panels),
+                                    gm_size_divide_up(job->shared_lines, SHARED_LINES_MIN));
 }
 
 size_t gm_int8_workspace_bytes(const struct gm_int8_kernels *kernels, size_t thread_count,
                                const struct gm_gemm *gemm)
 {
-    const size_t blocks = gm_size_divide_up(gemm->k, GM_INT8_BLOCK);
-    return a_area_bytes(kernels, gemm->m, blocks) + thread_count * b_area_bytes(kernels, blocks) +
-           (blocks > GM_DOT_SEGMENT ? gemm->m * gemm->n * sizeof(float) : 0);
+    const struct job job = job_of(kernels, gemm);
+    return shared_area_bytes(&job) + thread_count * own_area_bytes(&job) +
+           (job.blocks > GM_DOT_SEGMENT ? gemm->m * gemm->n * sizeof(float) : 0);
 }
 
 void gm_int8_run(const struct gm_int8_kernels *kernels, const struct gm_gemm_level *level,
                  struct gm_pool *pool, void *workspace, const struct gm_gemm *gemm)
 {
-    struct job job = {.kernels = kernels,
-                      .pack = level->pack,
-                      .gemm = gemm,
-                      .a_area = workspace,
-                      .blocks = gm_size_divide_up(gemm->k, GM_INT8_BLOCK)};
+    struct job job = job_of(kernels, gemm);
     if ((double)gemm->m * (double)gemm->n * (double)gemm->k <= SERIAL_WORK_MAX)
         pool = NULL;
     const size_t threads = gm_pool_thread_count(pool);
-    job.b_area = job.a_area + a_area_bytes(kernels, gemm->m, job.blocks);
-    job.totals = (void *)(job.b_area + threads * b_area_bytes(kernels, job.blocks));
-    work_item_size_choose(&job, threads);
-    const size_t items =
-        gm_size_divide_up(gemm->m, job.item_rows) * gm_size_divide_up(gemm->n, job.item_columns);
+    job.pack = level->pack;
+    job.shared_area = workspace;
+    job.own_areas = job.shared_area + shared_area_bytes(&job);
+    job.totals = (void *)(job.own_areas + threads * own_area_bytes(&job));
+    parts_choose(&job, threads);
     for (; job.block_first < job.blocks; job.block_first += PASS_BLOCKS) {
         job.block_count = gm_size_min(job.blocks - job.block_first, PASS_BLOCKS);
-        gm_pool_run(pool, gm_size_divide_up(gemm->m, LINES) * job.block_count, rows_quantize, &job);
-        gm_pool_run(pool, items, item_run, &job);
+        gm_pool_run(pool, gm_size_divide_up(job.shared_lines, LINES) * job.block_count,
+                    shared_quantize, &job);
+        gm_pool_run(pool, job.shared_parts * job.own_parts, item_run, &job);
     }
 }

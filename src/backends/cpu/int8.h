@@ -28,11 +28,15 @@ struct gm_int8_kernels {
        than columns of B. */
     void (*quantize)(float x[GM_INT8_BLOCK][GM_INT8_LINES], bool left, bool half,
                      struct gm_int8_panel *out);
-    /* Multiplies one block of A by one of B, and adds the products to the accumulators `chains`. */
+    /* Multiplies one block of A by one of B, adds the products to the accumulators in `from`, and
+       stores them in `chains`, which may be the same. */
     void (*multiply)(const struct gm_int8_panel *a, const struct gm_int8_panel *b, bool half,
+                     const float *from, size_t from_stride,
                      float chains[GM_INT8_LINES][GM_INT8_LINES]);
-    /* Adds `count` floats of x to y, and gives any NaN the canonical bits. */
-    void (*add)(float *y, const float *x, size_t count);
+    /* Stores x + chains in `to`, with the canonical bits for any NaN. `to` may be either of them.
+       The strides are those of the rows, in floats. */
+    void (*add)(float *to, size_t to_stride, float chains[GM_INT8_LINES][GM_INT8_LINES],
+                const float *x, size_t x_stride, size_t rows, size_t cols);
 };
 
 /* Returns the fastest kernels that this CPU supports within the SIMD level `level`. */

@@ -9,6 +9,8 @@
 
 #include <stdint.h>
 
+#include "kernels/num/bits.h"
+
 #if defined(__AVX512VNNI__) || defined(__AVXVNNI__)
 enum { GM_DOT_CODES = 4, GM_DOT_OFFSET = 128 };
 #elif defined(__ARM_FEATURE_DOTPROD)
@@ -60,6 +62,24 @@ static inline __attribute__((always_inline)) gm_codes_sums gm_codes_dot(gm_codes
     return (gm_codes_sums)vfmaq_f32((float32x4_t)sums, (float32x4_t)a, (float32x4_t)b);
 #else
     return (gm_codes_sums)((gm_codes_floats)sums + (gm_codes_floats)a * (gm_codes_floats)b);
+#endif
+}
+
+/* Returns a * b + c, with one rounding. */
+static inline __attribute__((always_inline)) gm_codes_floats gm_codes_fma(gm_codes_floats a,
+                                                                          gm_codes_floats b,
+                                                                          gm_codes_floats c)
+{
+#if defined(__AVX512F__) && defined(__FMA__)
+    return _mm512_fmadd_ps(a, b, c);
+#elif defined(__AVX2__) && defined(__FMA__)
+    return _mm256_fmadd_ps(a, b, c);
+#elif defined(__aarch64__)
+    return vfmaq_f32(c, a, b);
+#else
+    for (int i = 0; i < GM_DOT_LANES; i++)
+        c[i] = GM_FMA(a[i], b[i], c[i]);
+    return c;
 #endif
 }
 

@@ -9,6 +9,8 @@
 
 enum { LINES = GM_INT8_LINES, WORDS = GM_INT8_BLOCK / GM_DOT_CODES };
 enum { COLUMNS = GM_DOT_LANES * GM_DOT_VECTORS };
+enum { PANEL_BYTES = sizeof(struct gm_int8_panel) + sizeof(uint32_t) * WORDS * LINES };
+static const uint32_t OFFSETS = GM_DOT_OFFSET * 0x01010101U; /* for each byte of a word */
 
 /* Runs the stages of the Hadamard transform that combine `count` elements `stride` apart. The
    second call, with a stride above 1, also tracks each line's largest magnitude in `tops`. */
@@ -42,26 +44,40 @@ static GM_INLINE void quantized_word_put(float (*x)[LINES], const float factors[
     enum { BITS = 32 / GM_DOT_CODES };
     GM_INDEPENDENT
     for (size_t line = 0; line < LINES; line++) {
-        uint32_t codes = 0, sum = 0;
+        uint32_t codes = 0;
         GM_UNROLL
         for (uint32_t i = 0; i < GM_DOT_CODES; i++) {
             const uint32_t code = gm_int8_code(x[i][line], factors[line]);
             codes |= (code & UINT32_MAX >> (32 - BITS)) << BITS * i;
-            sum += code - GM_INT8_ROUNDER_BITS;
         }
         out->words[word][line] =
             GM_DOT_CODES == 1 ? gm_f32_bits(gm_bits_f32(codes) - GM_INT8_ROUNDER) : codes ^ flips;
-        if (GM_DOT_OFFSET != 0)
-            out->starts[line] -= GM_DOT_OFFSET * sum;
     }
 }
 
-/* Quantizes one block. If the instruction needs an offset on A's values, each column's sum starts
-   from a value that cancels that offset. */
+/* If the instruction needs an offset on A's values, each column's sum starts from a value that
+   cancels that offset. */
+static GM_INLINE void starts_set(struct gm_int8_panel *b, size_t words)
+{
+    const gm_codes_words offsets = (gm_codes_words){0} + (int32_t)OFFSETS;
+    for (size_t col = 0; col < LINES; col += GM_DOT_LANES) {
+        gm_codes_sums sums = {0};
+        for (size_t word = 0; GM_DOT_OFFSET != 0 && word < words; word++) {
+            gm_codes_words codes;
+            memcpy(&codes, b->words[word] + col, sizeof codes);
+            sums = gm_codes_dot(sums, offsets, codes);
+        }
+        sums = -sums;
+        memcpy(b->starts + col, &sums, sizeof sums);
+    }
+}
+
 static void quantize(float x[GM_INT8_BLOCK][LINES], bool left, bool half, struct gm_int8_panel *out)
 {
     int32_t tops[LINES] = {0};
     float factors[LINES];
+    /* Unrolling this loop makes the sign flips constants. */
+    GM_UNROLL
     for (uint32_t first = 0; first < GM_INT8_BLOCK; first += 8)
         hadamard_stages_run(x, first, 1, 8, tops);
     for (uint32_t first = 0; first < 8; first++)
@@ -69,24 +85,36 @@ static void quantize(float x[GM_INT8_BLOCK][LINES], bool left, bool half, struct
     for (size_t line = 0; line < LINES; line++) {
         factors[line] = gm_int8_quantize_factor(tops[line]);
         out->scales[line] = gm_int8_scale(tops[line]);
-        out->starts[line] = 0;
     }
     for (size_t word = 0; word < (size_t)WORDS >> half; word++)
-        quantized_word_put(x + word * GM_DOT_CODES, factors, left ? GM_DOT_OFFSET * 0x01010101U : 0,
-                           out, word);
+        quantized_word_put(x + word * GM_DOT_CODES, factors, left ? OFFSETS : 0, out, word);
+    if (!left)
+        starts_set(out, WORDS >> half);
 }
 
-static GM_INLINE void tile_multiply(const struct gm_int8_panel *a, size_t row, const size_t rows,
-                                    const struct gm_int8_panel *b, size_t col, size_t words,
-                                    float out[LINES][LINES])
+/* The panels that follow a and b in memory are usually the next to be multiplied. Each quarter of
+   the rows prefetches half of one, starting at the returned address, which may not be mapped. */
+static GM_INLINE uintptr_t prefetch_start(const struct gm_int8_panel *a,
+                                          const struct gm_int8_panel *b, size_t row)
 {
-    gm_codes_sums sums[GM_DOT_ROWS][GM_DOT_VECTORS];
+    const size_t quarter = row / (LINES / 4);
+    return (uintptr_t)(quarter < 2 ? a : b) + PANEL_BYTES + quarter % 2 * (PANEL_BYTES / 2);
+}
+
+/* Multiplies `rows` rows of a by COLUMNS columns of b, in integers. */
+static GM_INLINE void tile_sums_compute(const struct gm_int8_panel *a, size_t row,
+                                        const size_t rows, const struct gm_int8_panel *b,
+                                        size_t col, size_t words,
+                                        gm_codes_sums sums[GM_DOT_ROWS][GM_DOT_VECTORS])
+{
+    const uintptr_t ahead = prefetch_start(a, b, row);
     GM_UNROLL
     for (size_t e = 0; e < rows * GM_DOT_VECTORS; e++)
         memcpy(&sums[e / GM_DOT_VECTORS][e % GM_DOT_VECTORS],
                b->starts + col + e % GM_DOT_VECTORS * GM_DOT_LANES, sizeof **sums);
     for (size_t word = 0; word < words; word++) {
         gm_codes_words right[GM_DOT_VECTORS];
+        __builtin_prefetch((const void *)(ahead + word * (PANEL_BYTES / 2 / WORDS)));
         GM_UNROLL
         for (size_t v = 0; v < GM_DOT_VECTORS; v++)
             memcpy(&right[v], b->words[word] + col + v * GM_DOT_LANES, sizeof *right);
@@ -98,50 +126,65 @@ static GM_INLINE void tile_multiply(const struct gm_int8_panel *a, size_t row, c
                 sums[i][v] = gm_codes_dot(sums[i][v], left, right[v]);
         }
     }
+}
+
+/* Multiplies one tile, and applies gm_int8_term to its sums while they are in registers. The rule
+   is spelled out in vectors, because compilers would otherwise apply it lane by lane. */
+static GM_INLINE void tile_multiply(const struct gm_int8_panel *a, size_t row, const size_t rows,
+                                    const struct gm_int8_panel *b, size_t col, bool half,
+                                    const float *from, size_t from_stride,
+                                    float chains[LINES][LINES])
+{
+    gm_codes_sums sums[GM_DOT_ROWS][GM_DOT_VECTORS];
+    tile_sums_compute(a, row, rows, b, col, WORDS >> half, sums);
     GM_UNROLL
     for (size_t e = 0; e < rows * GM_DOT_VECTORS; e++) {
+        const size_t i = row + e / GM_DOT_VECTORS, j = col + e % GM_DOT_VECTORS * GM_DOT_LANES;
         const gm_codes_sums sum = sums[e / GM_DOT_VECTORS][e % GM_DOT_VECTORS];
-        const gm_codes_floats exact =
-            GM_DOT_CODES == 1 ? (gm_codes_floats)sum
-                              : __builtin_convertvector((gm_codes_words)sum, gm_codes_floats);
-        memcpy(out[row + e / GM_DOT_VECTORS] + col + e % GM_DOT_VECTORS * GM_DOT_LANES, &exact,
-               sizeof exact);
+        gm_codes_floats exact = GM_DOT_CODES == 1
+                                    ? (gm_codes_floats)sum
+                                    : __builtin_convertvector((gm_codes_words)sum, gm_codes_floats);
+        gm_codes_floats b_scales, chain;
+        if (half)
+            exact += exact;
+        memcpy(&b_scales, b->scales + j, sizeof b_scales);
+        memcpy(&chain, from + i * from_stride + j, sizeof chain);
+        chain = gm_codes_fma(exact, a->scales[i] * b_scales, chain);
+        memcpy(chains[i] + j, &chain, sizeof chain);
     }
 }
 
-/* The integer sums are stored to memory before scaling, because gcc would otherwise extract them
-   from the registers lane by lane. */
 static void panels_multiply(const struct gm_int8_panel *a, const struct gm_int8_panel *b, bool half,
-                            float chains[LINES][LINES])
+                            const float *from, size_t from_stride, float chains[LINES][LINES])
 {
     /* Six does not divide 32, so the last eight rows use tiles of four. */
     enum { WHOLE = GM_DOT_ROWS == 6 ? 24 : LINES };
-    _Alignas(64) float sums[LINES][LINES];
     for (size_t col = 0; col < LINES; col += COLUMNS) {
         for (size_t row = 0; row < WHOLE; row += GM_DOT_ROWS)
-            tile_multiply(a, row, GM_DOT_ROWS, b, col, WORDS >> half, sums);
+            tile_multiply(a, row, GM_DOT_ROWS, b, col, half, from, from_stride, chains);
         for (size_t row = WHOLE; row < LINES; row += 4)
-            tile_multiply(a, row, 4, b, col, WORDS >> half, sums);
-    }
-    for (size_t i = 0; half && i < LINES; i++) {
-        for (size_t j = 0; j < LINES; j++)
-            sums[i][j] *= 2.0f;
-    }
-    for (size_t i = 0; i < LINES; i++) {
-        const float a_scale = a->scales[i];
-        GM_INDEPENDENT
-        for (size_t j = 0; j < LINES; j++)
-            chains[i][j] = gm_int8_term(chains[i][j], sums[i][j], a_scale, b->scales[j]);
+            tile_multiply(a, row, 4, b, col, half, from, from_stride, chains);
     }
 }
 
-static void floats_add(float *y, const float *x, size_t count)
+static GM_INLINE void rows_add(float *to, size_t to_stride, float chains[LINES][LINES],
+                               const float *x, size_t x_stride, size_t rows, const size_t cols)
 {
-    GM_INDEPENDENT
-    for (size_t i = 0; i < count; i++)
-        y[i] = gm_f32_canonical(x[i] + y[i]);
+    for (size_t i = 0; i < rows; i++, to += to_stride, x += x_stride) {
+        GM_INDEPENDENT
+        for (size_t j = 0; j < cols; j++)
+            to[j] = gm_f32_canonical(x[j] + chains[i][j]);
+    }
 }
 
-const struct gm_int8_kernels GM_LEVEL(gm_int8_kernels) = {sizeof(struct gm_int8_panel) +
-                                                              WORDS * LINES * sizeof(uint32_t),
-                                                          quantize, panels_multiply, floats_add};
+static void chains_add(float *to, size_t to_stride, float chains[LINES][LINES], const float *x,
+                       size_t x_stride, size_t rows, size_t cols)
+{
+    if (cols == LINES)
+        rows_add(to, to_stride, chains, x, x_stride, rows, LINES);
+    else
+        rows_add(to, to_stride, chains, x, x_stride, rows, cols);
+}
+
+const struct gm_int8_kernels GM_LEVEL(gm_int8_kernels) = {PANEL_BYTES, quantize, panels_multiply,
+                                                          chains_add};

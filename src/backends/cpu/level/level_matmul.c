@@ -38,7 +38,7 @@ static GM_INLINE void widen(const uint16_t *from, size_t count, float *to, const
 /* `count` weights of one row, from weight `at` of the matrix on. */
 static GM_INLINE void row_widen(const struct halves *halves, size_t at, size_t count, float *to)
 {
-    if (!gm_dtype_is_quant(halves->dtype)) {
+    if (halves->dtype == GM_DTYPE_BF16 || halves->dtype == GM_DTYPE_F16) {
         const uint16_t *from = (const uint16_t *)(const void *)halves->data + at;
         if (halves->dtype == GM_DTYPE_F16)
             widen(from, count, to, 1);
