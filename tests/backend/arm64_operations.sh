@@ -17,7 +17,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 flags="-std=c17 -O2 -Wall -Wextra -Wpedantic -ffp-contract=off -fno-math-errno -fno-strict-aliasing
-       -D_GNU_SOURCE -DGM_TEST_PLAIN -Isrc -I. -Itests
+       -ffunction-sections -D_GNU_SOURCE -DGM_TEST_PLAIN -Isrc -I. -Itests
        -I$work/host"
 # Two types are all that is wanted of hwloc: topology_alone.c takes its place.
 mkdir "$work/host"
