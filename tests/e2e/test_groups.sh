@@ -99,10 +99,19 @@ worker_leave busy
 job_write forged 100 "$count" 0 "$count"
 sed -i 's/"seed": 3,/& "save_every": 1,/' "$dir/forged.json"
 train_alone forged
-group_start liar --lie shard
-job_submit forged
-until_true logged broker "key $(key_hex liar) is banned"
-logged liar "the segment runs on $count devices" || fail "the liar has used no group"
+# A liar may be caught at its first step, before it has borrowed a device. Another one then tries.
+liars=0
+group_is_banned() {
+    [ "$liars" -eq 0 ] || ask cancel "$job" >/dev/null
+    liars=$((liars + 1))
+    group_start "liar$liars" --lie shard
+    job_submit forged
+    until_true logged broker "key $(key_hex "liar$liars") is banned"
+    logged "liar$liars" "the segment runs on $count devices"
+}
+until group_is_banned; do
+    [ "$liars" -lt 8 ] || fail "no liar has used a group"
+done
 worker_start cpu
 job_wait
 rm -rf "$dir/fetched"
