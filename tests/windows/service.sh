@@ -37,6 +37,8 @@ menu_choose() { # NUMBER [SCREENSHOT]
     xdotool key Return
 }
 top_says() { "$exe" top --json 2>/dev/null | grep -q -e "$1"; }
+# The tray's process outlives its icon by a moment.
+tray_has_ended() { ! "$exe" top 2>&1 | grep -q "service's icon"; }
 worker_pid() { pgrep -f -- "gradmill.exe.* worker .*$(basename "$dir")"; }
 worker_is_gone() { ! worker_pid >/dev/null; }
 worker_is_new() { [ -n "$(worker_pid)" ] && [ "$(worker_pid)" != "$pid" ]; }
@@ -117,6 +119,7 @@ python3 "$screen" "$dir/Xvfb_screen0" save "$shots/tray-icon.png"
 menu_choose 1
 until_true worker_is_gone
 until_true icon_is_gone
+until_true tray_has_ended
 expect 4 'open gradmill-tray.exe' top
 
 # ---- The next logon, a change of settings, and the removal ----
