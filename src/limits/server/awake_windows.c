@@ -12,6 +12,9 @@ enum {
     SLEEP_WAIT_MS = 2000, /* Windows delays a sleep for at most this long. */
     /* After about a minute, Windows would give up the shutdown and leave the machine running. */
     SESSION_END_WAIT_MS = 30000,
+    /* The keeper asks for a delay only at its next poll, so a lease that has just begun needs this
+       long to be noticed. */
+    NEW_LEASE_WAIT_MS = 500,
     LOOK_MS = 20,
 };
 
@@ -32,8 +35,10 @@ static void power_event_handle(void *ctx, enum gm_power_event event)
     if (ends)
         gm_log(awake->log, GM_LOG_INFO, "Windows shuts down, or its user logs off");
     atomic_store(&awake->sleeps, event != GM_POWER_WAKES);
-    while (event != GM_POWER_WAKES && atomic_load(&awake->delay) &&
-           gm_clock_monotonic_ns() - start_ns < wait_ms * 1000000)
+    if (event == GM_POWER_WAKES)
+        return;
+    gm_clock_wait_ms(NEW_LEASE_WAIT_MS);
+    while (atomic_load(&awake->delay) && gm_clock_monotonic_ns() - start_ns < wait_ms * 1000000)
         gm_clock_wait_ms(LOOK_MS);
 }
 
