@@ -85,6 +85,7 @@ mkdir "$dir/alone-fed"
 train_alone fed/job
 before=$(grep -c "runs on $count devices" "$dir/busy.log")
 fed_on_all() {
+    sleep 2 # A device is not lent for this long after a segment of its own.
     rm -rf "$dir/fetched" "$dir/feeder"
     job=$(ask submit "$dir/fed/job.json" --out "$dir/feeder" --json | text_field job)
     same_params "a fed job"
