@@ -12,10 +12,11 @@ if [ $# -gt 1 ]; then
     export GM_FAKE_CUDA_DEVICES=4 GM_FAKE_CUDA_ALIKE=1 GM_FAKE_CUDA_CAPABILITY=61 GM_FAKE_CUDA_ORDER=lazy
     unset CUDA_VISIBLE_DEVICES
     count=$(trials 4 2 2) # each start-up test takes seconds
-    steps=40 devices=$(seq -s , -f cuda:%g 0 $((count - 1)))
+    steps=40 shard_samples=1 devices=$(seq -s , -f cuda:%g 0 $((count - 1)))
 else
     export POCL_DEVICES="pthread pthread"
-    count=2 steps=300 devices=opencl:0,opencl:1
+    # On a fast CPU, the broker would not share smaller shards, since copying them takes longer.
+    count=2 steps=300 shard_samples=16 devices=opencl:0,opencl:1
 fi
 "$gradmill" devices --no-test >"$dir/devices.txt"
 if ! grep -q "^${devices##*,}" "$dir/devices.txt" || { [ $# -gt 1 ] && grep -q 'without CUDA kernels' "$dir/devices.txt"; }; then
@@ -97,7 +98,7 @@ worker_leave busy
 
 # Saving after every step makes each step a separately audited segment. Sooner or later an audit
 # picks the second shard, which is forged.
-job_write forged 100 "$count" 0 "$count"
+job_write forged 100 "$count" 0 $((count * shard_samples))
 sed -i 's/"seed": 3,/& "save_every": 1,/' "$dir/forged.json"
 train_alone forged
 # A liar may be caught at its first step, before it has borrowed a device. Another one then tries.
