@@ -145,7 +145,7 @@ static void metadata_find(const char *text, const char *key, char word[WORD_CHAR
         (void)snprintf(word, WORD_CHARS, "%.*s", (int)size, at);
 }
 
-/* Sets the base's name (only a path's last part), revision and licence. `folder` may be NULL. */
+/* Records the base model's name, revision and licence. `folder` is its local folder, or NULL. */
 static void base_details_set(struct card *card, const char *name, const char *folder, bool pulled)
 {
     struct gm_hub_model model;
