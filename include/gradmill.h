@@ -45,6 +45,7 @@ typedef enum gradmill_status {
     GRADMILL_CANCELLED = 18,
     GRADMILL_UNAVAILABLE = 19, /* this machine lacks the device or feature */
     GRADMILL_PREEMPTED = 20,
+    GRADMILL_OUTDATED = 21, /* this program and the broker speak different protocols */
 } gradmill_status;
 
 typedef const char *const *gradmill_options;

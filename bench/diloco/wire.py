@@ -28,7 +28,7 @@ import typing
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench/market"))
-from market import Market, free_ports
+from market import Market, free_port
 
 UNITS = {"B": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 RUN = re.compile(r"(ran|replayed) (\d+) .*round (\d+).* in ([\d.]+) s; (\d+) audits?, ([\d.]+) (\w+) of evidence")
@@ -70,7 +70,7 @@ class Worker:
         self.name = name
         self.chunks: list[Chunk] = []
         self.runs: list[Run] = []
-        port = free_ports()
+        port = free_port()
         self.spawn(self.serve, socket.create_server(("127.0.0.1", port)), market.port)
         if not (market.folder / f"{name}.key").exists():
             command(market, "key", "new", f"{name}.key")
@@ -217,7 +217,7 @@ def main() -> None:
         (folder / "config.json").write_text(json.dumps(MODEL))
         (folder / "job.json").write_text(json.dumps(default_job(args.replicas)))
         market = Market(args.program.resolve(), folder, ["house"],
-                        ["--one-port", *([] if args.audits else ["--audit-samples", "0"])])
+                        [*([] if args.audits else ["--audit-samples", "0"])])
         try:
             trusted = Worker(market, "house", "--no-segments")
             workers, outer_s, parameters = job_run(market, (args.job or folder / "job.json").resolve(), trusted)

@@ -4,7 +4,7 @@
        bench_crowd ADDRESS BROKER-KEY REQUESTER-KEY WORKERS SECONDS
 
    Every second worker offers too little memory for any task, and so waits like an idle worker. The
-   program prints "connected" once all have had a reply on both ports, and waits for a line on
+   program prints "connected" once all have had a reply on both connections, and waits for a line on
    stdin. Then it times task leases and a buyer's status queries, and prints for each the count, and
    the median and the 99th percentile in milliseconds. */
 #include <inttypes.h>
@@ -88,8 +88,6 @@ static struct gm_client *client_open(const struct crowd *crowd, const struct gm_
     struct gm_client *client;
     struct gm_error err = {.text = ""};
     config.key = key;
-    /* Disabling this feature keeps the broker from redirecting clients to another partition. */
-    config.unknown = GM_FEATURE_PARTITIONS;
     if (gm_client_open(&config, &client, &err) != GM_OK)
         fail("a client", err.text);
     return client;
@@ -120,6 +118,7 @@ static void lease_cycle_run(const struct worker *worker)
     question.lease_ask.wait_ms = LEASE_WAIT_MS;
     question.lease_ask.memory_bytes = worker->number % 2 == 0 ? UINT64_C(1) << 40 : 1;
     question.lease_ask.profiles = GM_PROFILES_ALL;
+    memset(question.lease_ask.operations, 0xff, GM_OPERATIONS_BYTES);
     const double since_ms = now_ms();
     request_retry(worker->client, GM_PORT_CONTROL, &question, &reply);
     if (reply.message.type == GM_MESSAGE_LEASE) {

@@ -5,17 +5,11 @@ import subprocess
 import sys
 
 
-def free_ports() -> int:
-    """Returns a free port whose successor is also free, since a broker listens on both."""
-    while True:
-        with socket.socket() as one, socket.socket() as two:
-            one.bind(("127.0.0.1", 0))
-            port: int = one.getsockname()[1]
-            try:
-                two.bind(("127.0.0.1", port + 1))
-                return port
-            except (OSError, OverflowError):
-                continue
+def free_port() -> int:
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        port: int = probe.getsockname()[1]
+        return port
 
 
 class Market:
@@ -31,7 +25,7 @@ class Market:
         for name in ["broker", "me", *house]:
             subprocess.run([program, "key", "new", f"{name}.key"], cwd=folder, check=True,
                            stdout=subprocess.DEVNULL)
-        self.port = free_ports()
+        self.port = free_port()
         address = f"tcp://127.0.0.1:{self.port}"
         self.where = ["--broker", address, "--broker-key", "broker.key.pub"]
         keys = [word for name in house for word in ("--house", f"{name}.key.pub")]

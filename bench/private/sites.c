@@ -245,6 +245,7 @@ static void lease_cycle_run(struct site *site, const struct gm_hash *root)
     question.lease_ask.wait_ms = LEASE_WAIT_MS;
     question.lease_ask.memory_bytes = UINT64_C(1) << 30;
     question.lease_ask.profiles = GM_PROFILES_ALL;
+    memset(question.lease_ask.operations, 0xff, GM_OPERATIONS_BYTES);
     question.lease_ask.sites = (struct gm_bytes){root->bytes, GM_HASH_SIZE};
     check(gm_client_call(site->client, GM_PORT_CONTROL, &question, CALL_MS, &reply, &err), &err);
     if (reply.message.type == GM_MESSAGE_LEASE)

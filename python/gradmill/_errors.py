@@ -37,6 +37,7 @@ _CLASSES: dict[str, type[Error]] = {
     "USAGE": InputError,
     "INVALID": InputError,
     "UNSUPPORTED": InputError,
+    "OUTDATED": RefusedError,
     "NOT_FOUND": NotFoundError,
     "REFUSED": RefusedError,
     "CANCELLED": CancelledError,

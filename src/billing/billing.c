@@ -77,9 +77,7 @@ static enum gm_status payout_address_check(struct gm_buyer *buyer,
                                            struct gm_error *err)
 {
     struct gm_market_terms terms;
-    const enum gm_status status = gm_market_terms_get(&buyer->market, &terms, err);
-    if (status != GM_OK)
-        return status == GM_UNSUPPORTED ? GM_OK : status;
+    GM_TRY(gm_market_terms_get(&buyer->market, &terms, err));
     if ((terms.has_held && is_broker_contract(&terms.held.terms, payout)) ||
         (terms.has_next && is_broker_contract(&terms.next.terms, payout)))
         return gm_error_set(err, GM_INVALID,

@@ -8,10 +8,10 @@
 
 enum { TEXT_SIZE = GM_ERROR_TEXT_SIZE + 256, MINUTES = 0, HOURS = 1, DAYS = 2 };
 
-static json_t *amount_json(bool known, uint64_t nano)
+static json_t *amount_json(uint64_t nano)
 {
     char text[GM_TEXT_CREDITS_CHARS];
-    return known ? json_string(gm_text_from_credits(text, nano)) : json_null();
+    return json_string(gm_text_from_credits(text, nano));
 }
 
 static json_t *series_json(const struct gm_earned *earned, size_t number)
@@ -19,10 +19,10 @@ static json_t *series_json(const struct gm_earned *earned, size_t number)
     const struct gm_income_series series = gm_income_series[number];
     const json_int_t newest = (json_int_t)(earned->unix_s / series.period_s % INT32_MAX);
     json_t *points = json_array();
-    for (uint32_t age = series.count; earned->detailed && age-- > 0;)
-        (void)json_array_append_new(
-            points, json_pack("[I, o]", (newest - age) * series.period_s,
-                              amount_json(true, earned->periods[series.first + age])));
+    for (uint32_t age = series.count; age-- > 0;)
+        (void)json_array_append_new(points,
+                                    json_pack("[I, o]", (newest - age) * series.period_s,
+                                              amount_json(earned->periods[series.first + age])));
     return points;
 }
 
@@ -35,10 +35,6 @@ static json_t *figures_caveat_json(const struct gm_earned *earned, const char *t
     else if (trouble[0] != '\0')
         (void)snprintf(note, sizeof note, "these are the broker's figures of %s: %s",
                        gm_text_from_time(when, earned->unix_s), trouble);
-    else if (!earned->detailed)
-        (void)snprintf(
-            note, sizeof note,
-            "this broker is too old to report earnings by hour or day, or the fees taken");
     return gm_json_text(note, strlen(note));
 }
 
@@ -46,20 +42,18 @@ json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble)
 {
     if (earned == NULL)
         return json_pack("{s:b, s:o}", "known", 0, "note", figures_caveat_json(NULL, trouble));
-    const bool detailed = earned->detailed;
     return json_pack(
         "{s:b, s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o}",
         "known", 1, "note", figures_caveat_json(earned, trouble), "time",
-        earned->unix_s != 0 ? json_integer((json_int_t)earned->unix_s) : json_null(), "currency",
+        json_integer((json_int_t)earned->unix_s), "currency",
         gm_json_text(earned->currency, strlen(earned->currency)), "fee_ppm",
         (json_int_t)earned->fee_ppm, "last_hour",
-        amount_json(detailed, gm_earned_series_nano(earned, MINUTES)), "last_day",
-        amount_json(detailed, gm_earned_series_nano(earned, HOURS)), "total",
-        amount_json(true, earned->total_nano), "fee", amount_json(detailed, earned->fee_nano),
-        "escrow", amount_json(true, earned->held_nano), "net",
-        amount_json(detailed, gm_earned_net(earned)), "minutes", series_json(earned, MINUTES),
-        "hours", series_json(earned, HOURS), "days", series_json(earned, DAYS), "disputes",
-        (json_int_t)earned->disputes, "disputed", amount_json(true, earned->disputed_nano),
+        amount_json(gm_earned_series_nano(earned, MINUTES)), "last_day",
+        amount_json(gm_earned_series_nano(earned, HOURS)), "total", amount_json(earned->total_nano),
+        "fee", amount_json(earned->fee_nano), "escrow", amount_json(earned->held_nano), "net",
+        amount_json(gm_earned_net(earned)), "minutes", series_json(earned, MINUTES), "hours",
+        series_json(earned, HOURS), "days", series_json(earned, DAYS), "disputes",
+        (json_int_t)earned->disputes, "disputed", amount_json(earned->disputed_nano),
         "dispute_deadline",
         earned->deadline_unix_s != 0 ? json_integer((json_int_t)earned->deadline_unix_s)
                                      : json_null());

@@ -407,7 +407,6 @@ static enum gm_status peer_note(struct gm_broker *broker, struct gm_broker_peer 
         peers_trim(broker);
     GM_TRY(gm_broker_peer_get(broker, &broker->event->peer, out));
     (*out)->alive_mono_ms = broker->event->now.mono_ms;
-    (*out)->features = broker->event->features;
     if (broker->event->message->type == GM_MESSAGE_PRESENCE)
         return GM_OK; /* no job may wait for a worker that is only alive */
     (*out)->heard_mono_ms = broker->event->now.mono_ms;

@@ -201,7 +201,6 @@ struct gm_broker_event {
     uint8_t random[GM_BROKER_RANDOM_BYTES]; /* fresh for every event; used by REQUEST and TICK */
     uint64_t handle;                        /* of the reply; 0 is no handle */
     struct gm_key_public peer;
-    uint64_t features;                       /* REQUEST: that the peer knows (message/message.h) */
     const struct gm_message *message;        /* REQUEST; views live for the call */
     struct gm_hash root;                     /* STAGE */
     uint64_t size_bytes;                     /* STAGE */

@@ -65,7 +65,6 @@ enum gm_status gm_broker_hello(struct gm_broker *broker, const struct gm_msg_hel
         .failures = slot->failures,
         .there = true,
         .greeted = true,
-        .features = broker->event->features,
         .heard_mono_ms = broker->event->now.mono_ms,
         .flops_claimed = hello->flops_per_s,
         .native_flops_claimed =
@@ -131,8 +130,7 @@ enum gm_status gm_broker_slot_ask(struct gm_broker *broker, const struct gm_msg_
     slot->slot_first = ask->slot_first;
     slot->group = ask->group;
     slot->profiles = ask->profiles;
-    slot->features = broker->event->features;
-    slot->operations = gm_broker_operations(ask);
+    memcpy(slot->operations.bytes, ask->operations, GM_OPERATIONS_BYTES);
     gm_broker_proven_name(broker, peer, slot);
     return gm_broker_lease_ask(broker, ask);
 }

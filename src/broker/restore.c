@@ -24,7 +24,6 @@
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "message/reasons.h"
 #include "trust/cbor/cbor.h"
 
 enum { GATHER_AGAIN_MS = 30000 };
@@ -547,9 +546,9 @@ enum gm_status gm_broker_restore_job_ask(struct gm_broker *broker, const struct 
         GM_TRY(gm_broker_job_record_find(broker, &id, &broker->event->peer, &record));
     if (!record.owned)
         return gm_broker_job_ask(broker, ask);
-    const enum gm_status status = gm_broker_refuse(
-        broker, GM_NOT_FOUND,
-        GM_WIRE_JOB_LOST " when the broker was restored from an older backup: "
+    const enum gm_status status =
+        gm_broker_refuse(broker, GM_NOT_FOUND,
+                         "this job was lost when the broker was restored from an older backup: "
                          "the operator refunds what it cost (see gradmill account); submit it "
                          "again, with a new --id if it had one");
     return gm_broker_refused_because(broker, GM_REASON_JOB_LOST, status);

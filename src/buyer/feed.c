@@ -153,7 +153,7 @@ static bool is_final_evaluation(const struct feeding *f, uint32_t updates)
 }
 
 /* Waits until the broker has the weights after `step`. The worker uploads them only when its
-   multi-step lease ends, so this asks for that. An older broker waits for a timeout instead. */
+   multi-step lease ends, so this asks for that. */
 static enum gm_status uploaded_weights_await(struct feeding *f, uint32_t step,
                                              const struct gm_hash *answers, struct gm_error *err)
 {

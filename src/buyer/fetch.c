@@ -481,8 +481,7 @@ static void page_save(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTE
         return;
     gm_path_discard(path);
     (void)gm_dir_remove(path, NULL);
-    if ((gm_client_features(buyer->market.client) & GM_FEATURE_POOL) != 0 &&
-        page_write(&buyer->market, id, path, &why) != GM_OK)
+    if (page_write(&buyer->market, id, path, &why) != GM_OK)
         gm_call_log(buyer->call, GM_LOG_WARN, "job.html was not written: %s", why.text);
     gm_mem_free(path);
 }

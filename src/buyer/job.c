@@ -142,7 +142,7 @@ static enum gm_status status_event_emit(struct watch *watch, struct gm_error *er
 }
 
 /* Warns that the job was rolled back. It supplies a reason if there is none, since a broker does
-   not know what it lost in a failover, and older brokers never give one. */
+   not know what it lost in a failover. */
 static void rollback_warn(struct gm_call *call, const struct gm_job_view *before,
                           struct gm_job_view *now)
 {

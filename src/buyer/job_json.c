@@ -26,11 +26,11 @@ json_t *gm_job_budget_fields_add(json_t *object, const struct gm_job_view *view)
 {
     if (view->given_nano == 0)
         return object;
-    json_t *cost = view->cost_nano != UINT64_MAX ? gm_credits_json(view->cost_nano) : NULL;
-    if (json_object_update_new(object, json_pack("{s:o, s:o, s:o*, s:o}", "budget",
+    if (json_object_update_new(object, json_pack("{s:o, s:o, s:o, s:o}", "budget",
                                                  gm_credits_json(view->given_nano), "left",
-                                                 gm_credits_json(view->left_nano), "cost", cost,
-                                                 "currency", gm_text_json(view->currency))) == 0)
+                                                 gm_credits_json(view->left_nano), "cost",
+                                                 gm_credits_json(view->cost_nano), "currency",
+                                                 gm_text_json(view->currency))) == 0)
         return object;
     json_decref(object);
     return NULL;
@@ -54,8 +54,7 @@ static json_t *share_json(const struct gm_unreached *unreached, uint64_t ppm)
 
 json_t *gm_unreached_json_add(json_t *object, const struct gm_unreached *unreached)
 {
-    json_t *more = json_pack("{s:o, s:o, s:o}", "unaudited", share_json(unreached, unreached->ppm),
-                             "unaudited_older", share_json(unreached, unreached->older_ppm),
+    json_t *more = json_pack("{s:o, s:o}", "unaudited", share_json(unreached, unreached->ppm),
                              "unaudited_replays", share_json(unreached, unreached->replay_ppm));
     if (json_object_update_new(object, more) == 0)
         return object;
@@ -67,9 +66,7 @@ json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view)
 {
     char text[GM_ASSURANCE_CHARS];
     json_t *more = json_pack(
-        "{s:o, s:I, s:I, s:s?, s:o, s:I, s:I, s:I}", "single_steps",
-        view->single_steps == UINT64_MAX ? json_null()
-                                         : json_integer((json_int_t)view->single_steps),
+        "{s:I, s:I, s:I, s:s?, s:o, s:I, s:I, s:I}", "single_steps", (json_int_t)view->single_steps,
         "disputes", (json_int_t)view->disputes, "disputed_steps", (json_int_t)view->disputed_steps,
         "second_key", gm_assurance_replica_choice_name(view), "assurance",
         gm_text_json(gm_assurance_text(view, text)), "confirmed_steps",

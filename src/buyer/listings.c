@@ -59,7 +59,7 @@ static json_t *presence_json(const struct gm_msg_worker_info *info)
                      "tasks_dropped", (json_int_t)info->dropped);
 }
 
-/* Adds the worker's machines and their activity, which an older broker does not report. */
+/* Adds the worker's machines and their activity. */
 static void machines_add(json_t *worker, struct gm_bytes json)
 {
     static const char *const fields[] = {"activity", "activity_why", "machines"};
@@ -97,7 +97,7 @@ static json_t *worker_json(const struct gm_msg_worker_info *info)
     return worker;
 }
 
-/* Gets the number of workers to list. It is 0 from an older broker, and for any key but the
+/* Gets the number of workers to list. It is 0 for any key but the
    broker's own. */
 static enum gm_status workers_count(struct gm_market *market, uint64_t *out, struct gm_error *err)
 {

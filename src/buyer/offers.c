@@ -63,8 +63,6 @@ static json_t *sites_json(struct gm_bytes sites)
 
 /* ---- devices ---- */
 
-/* Use this only for a worker that can recompute activations, since an older one may not support
-   LoRA adapters or NF4 at all. */
 static struct gm_fine_tuning fine_tuning_of(const struct gm_msg_offer *offer)
 {
     return (struct gm_fine_tuning){
@@ -91,7 +89,7 @@ static json_t *offer_json(const struct gm_msg_offer *offer, const char *currency
                   "proven_flops_per_s", (json_int_t)offer->proven_flops_per_s, "proven_at", proven,
                   "price_min", gm_text_from_credits(price, offer->price_min), "tasks_done",
                   (json_int_t)offer->accepted, "tasks_dropped", (json_int_t)offer->dropped);
-    if (object != NULL && offer->recomputes != 0) {
+    if (object != NULL) {
         const struct gm_fine_tuning tuning = fine_tuning_of(offer);
         (void)json_object_set_new(object, "fine_tuning", gm_fine_tuning_json(&tuning));
         (void)json_object_set_new(object, "recomputes", json_true());

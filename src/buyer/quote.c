@@ -35,10 +35,7 @@ static void device_notes_add(const struct gm_market_quote *quoted, struct notes 
                        ", and %s of host memory for segments (on a CPU a quarter of --memory)%s",
                        gm_text_from_size(sizes[1], quote->held_bytes),
                        quote->host_bytes > 0 ? ". A GPU with more host memory needs less" : "");
-    if (!quoted->knows_devices)
-        NOTE(notes, "The broker is too old to describe its devices. The cost assumes established "
-                    "providers, and the time is unknown.");
-    else if (quote->lacks_segments)
+    if (quote->lacks_segments)
         NOTE(notes,
              "The broker would refuse this job, because its operator has turned segments off.");
     else if (quoted->at_sites)
@@ -106,9 +103,6 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
         gm_group_advice_append(&quote->group, note);
         gm_text_append(note, GM_WIRE_TEXT_MAX, ".");
     }
-    if (quoted->lacks_replays && !quoted->replicated)
-        NOTE(notes, "This broker is too old to make up for the work that audits cannot reach. For "
-                    "workers that you do not trust, set \"verify\": {\"replicate\": 1}.");
     if (quote->stops_early)
         NOTE(notes, "The figures are for all steps. With early stopping they are an upper bound.");
     if (quote->fed)

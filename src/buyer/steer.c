@@ -99,11 +99,8 @@ static enum gm_status recheck_order(struct gm_buyer *buyer, struct gm_error *err
     const bool contests = view.contestable;
     GM_TRY(gm_market_job_recheck_request(&buyer->market, id, &choice, &needed, err));
     if (!needed)
-        gm_call_log(
-            buyer->call, GM_LOG_INFO, "%s",
-            view.disputed_steps > 0 && !choice.keep
-                ? "this broker is too old to recheck disputed steps: wait for the dispute's end"
-                : "no step of the job is in doubt, so there is nothing to recheck");
+        gm_call_log(buyer->call, GM_LOG_INFO,
+                    "no step of the job is in doubt, so there is nothing to recheck");
     GM_TRY(gm_job_view_get(&buyer->market, id, &view, err));
     if (wait)
         GM_TRY(recheck_wait(buyer, id, contests, &view, err));

@@ -13,6 +13,7 @@
 #include "cli/help.h"
 #include "cli/progress.h"
 #include "cli/verb.h"
+#include "message/protocol.h"
 
 static const struct gm_verb *const verbs[] = {
 #define GM_VERB_GROUP(heading)
@@ -149,7 +150,8 @@ int main(int argc, char **argv)
     if (strcmp(argv[1], "--version") == 0) {
         (void)printf("gradmill %s\n", GM_VERSION);
         (void)fflush(stdout);
-        (void)fprintf(stderr, "commit %s\n", gm_commit); /* scripts compare the whole output */
+        /* Scripts compare the whole standard output. */
+        (void)fprintf(stderr, "protocol %u\ncommit %s\n", (unsigned)gm_protocol, gm_commit);
         return 0;
     }
     const struct gm_verb *verb = verb_find(argv[1]);

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "message/features.h"
 
 /* DiLoCo is only advised within these limits, where its effect on the loss has been measured on
    very small models (bench/results/diloco.md). */
@@ -120,9 +119,7 @@ struct gm_advice gm_advice_make(const struct gm_estimate_job *job,
     if (gm_diloco_is_outer(recipe) || job->first_step != 0 || !gm_segment_suits(recipe) ||
         recipe->second_first != 0 || recipe->fed || market->segments == GM_SEGMENTS_NEVER)
         return advice;
-    advice.verdict = (market->features & GM_FEATURE_DILOCO) == 0
-                         ? GM_ADVICE_OLD_BROKER
-                         : diloco_settings_choose(job, market, &advice);
+    advice.verdict = diloco_settings_choose(job, market, &advice);
     return advice;
 }
 
@@ -131,12 +128,11 @@ struct gm_advice gm_advice_make(const struct gm_estimate_job *job,
 static const struct {
     const char *name, *text;
 } reasons[] = {
-    [GM_ADVICE_OLD_BROKER] = {"old_broker", "this broker is too old for DiLoCo"},
     [GM_ADVICE_UNKNOWN_SPEED] = {"unknown_speed", "the job's time is not known"},
     [GM_ADVICE_FEW_WORKERS] = {"few_workers",
                                "fewer than two connected devices could run a replica of this job"},
     [GM_ADVICE_NO_TRUSTED] = {"no_trusted_worker",
-                              "the outer step needs a trusted worker that knows DiLoCo and has "},
+                              "the outer step needs a trusted worker that has "},
     [GM_ADVICE_BATCH] = {"batch", "train.batch cannot be divided among the connected devices"},
     [GM_ADVICE_SHORT_JOB] =
         {"short_job", "the job has fewer than 1,500 steps, too few for DiLoCo's loss to be known"},

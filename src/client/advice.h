@@ -11,7 +11,6 @@ enum gm_advice_verdict {
     /* The job already uses DiLoCo, has already begun, or is of a kind that cannot use it. */
     GM_ADVICE_NONE,
     GM_ADVICE_FASTER,
-    GM_ADVICE_OLD_BROKER,
     GM_ADVICE_UNKNOWN_SPEED,
     GM_ADVICE_FEW_WORKERS,
     GM_ADVICE_NO_TRUSTED,

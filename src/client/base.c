@@ -137,16 +137,13 @@ void gm_market_base_expose_if_public(struct gm_market *market, const struct gm_c
 
 /* Returns why the base model must not come from the Hub, or NULL if it may. For a restricted or
    federated job, the workers' downloads would tell the Hub who takes part. */
-static const char *hub_obstacle_find(const struct gm_market *market, const struct gm_recipe *recipe,
-                                     bool restricted)
+static const char *hub_obstacle_find(const struct gm_recipe *recipe, bool restricted)
 {
     if (restricted)
         return "the job is restricted to some workers";
     if (recipe->site_count > 0)
         return "the job is federated";
-    return (gm_client_features(market->client) & GM_FEATURE_FLEET) == 0
-               ? "the broker is too old to fetch it from the Hub"
-               : NULL;
+    return NULL;
 }
 
 enum gm_status gm_market_base_hub_fetch_request(struct gm_market *market,
@@ -154,7 +151,7 @@ enum gm_status gm_market_base_hub_fetch_request(struct gm_market *market,
                                                 struct gm_market_base *out, struct gm_error *err)
 {
     const struct gm_base_manifest *base = &composed->base;
-    const char *obstacle = hub_obstacle_find(market, &composed->recipe, restricted);
+    const char *obstacle = hub_obstacle_find(&composed->recipe, restricted);
     struct gm_error why = {.text = ""};
     struct gm_hash manifest;
     char size[GM_TEXT_SIZE_CHARS];

@@ -5,7 +5,6 @@
 #include "client/estimate_plan.h"
 #include "job/best.h"
 #include "job/cost.h"
-#include "message/features.h"
 #include "rules/length.h"
 
 static const double OPEN_S = 1;    /* the seconds that it takes to start a segment */
@@ -59,7 +58,6 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
         out->update_bytes += sizeof(uint32_t) * gm_int4_words(gm_tensor_count(desc));
     }
     gm_op_set_add_program(&out->operations, programs->gradient);
-    out->features = gm_fit_features(programs->gradient);
     GM_TRY(gm_estimate_audit_costs(recipe, programs, audit_samples, &out->audit, err));
     /* If a sampled audit exceeded the limits, any audit of a segment may do so. The estimate then
        assumes that every result is replayed. */
@@ -73,8 +71,7 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
 static bool device_supports_job(const struct gm_estimate_job *job,
                                 const struct gm_estimate_device *device)
 {
-    return gm_op_set_holds(&device->operations, &job->operations) &&
-           (job->features & ~device->features) == 0;
+    return gm_op_set_holds(&device->operations, &job->operations);
 }
 
 static bool device_can_compute(const struct view *view, const struct gm_estimate_device *device)
@@ -104,21 +101,12 @@ bool gm_estimate_takes_trusted_tasks(const struct view *view,
            task_fits_device(view, device, GM_TASK_EVALUATE);
 }
 
-static bool device_supports_segments(const struct gm_recipe *recipe,
-                                     const struct gm_estimate_device *device)
-{
-    return (!gm_diloco_is_inner(recipe) || (device->features & GM_FEATURE_DILOCO) != 0) &&
-           (!recipe->fed || (device->features & GM_FEATURE_FEEDS) != 0) &&
-           (gm_fit_recipe_features(recipe) & ~device->features) == 0;
-}
-
 bool gm_estimate_can_run_segments(const struct view *view, const struct gm_estimate_device *device)
 {
     const struct gm_recipe inner = gm_diloco_inner(&view->job->recipe), *recipe = &inner;
     const struct gm_fit_offer offer = device_fit_offer(device);
     return device_can_compute(view, device) && gm_segment_suits(recipe) &&
-           gm_fit_offer_can_run_segment(&view->job->sizes, &offer) &&
-           device_supports_segments(recipe, device);
+           gm_fit_offer_can_run_segment(&view->job->sizes, &offer);
 }
 
 static double step_ms(const struct view *view, const struct gm_estimate_device *device)
@@ -159,11 +147,6 @@ double gm_estimate_audit_s(const struct view *view, const struct gm_estimate_dev
            (2 * gm_speed_copy_ms(job->sizes.state_bytes) + job->audit.ms) / 1000;
 }
 
-static bool device_supports_twins(const struct view *view, const struct gm_estimate_device *device)
-{
-    return (view->market->features & device->features & GM_FEATURE_TWINS) != 0;
-}
-
 /* Returns a provider's overhead per step for staying auditable: it copies the state to the host now
    and then, and an audit repeats the steps since the last copy. */
 static double state_copy_overhead_s(const struct view *view, double step_s, double chance)
@@ -184,7 +167,7 @@ double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_d
     const struct gm_estimate_job *job = view->job;
     const double flops = (double)job->sizes.cost.step_flops / group_speedup(view, device);
     const double step_s =
-        device->trusted && device_supports_twins(view, device)
+        device->trusted
             ? unhashed_steps_s(view, device, flops)
             : hashed_steps_s(view, device, flops) +
                   state_copy_overhead_s(view, hashed_steps_s(view, device, flops), audits / steps);
@@ -297,9 +280,8 @@ static struct plan trainer_plan_estimate(const struct view *view,
                          evaluations_remaining(job) * (double)job->sizes.cost.evaluate_flops;
     const bool twins = recipe->replicate_ppm == GM_PPM;
     const bool waits = twins || has_mandatory_replays(view);
-    const bool checked = !trainer->trusted && !twins &&
-                         (view->market->features & GM_FEATURE_TWINS) != 0 &&
-                         gm_estimate_replayer_find(view, trainer, 0) != NULL;
+    const bool checked =
+        !trainer->trusted && !twins && gm_estimate_replayer_find(view, trainer, 0) != NULL;
     const struct segments all = segments_simulate(view, trainer, checked);
     const double count =
         /* The first and the last segment are short, and do not count. */
@@ -324,7 +306,7 @@ static struct plan trainer_plan_estimate(const struct view *view,
                         .seconds = base_download_s(view, trainer) + work_s,
                         .in_segments = true,
                         .lacks_second = waits && !trainer->trusted && second == NULL};
-    if (second != NULL && replays > 0 && twins && device_supports_twins(view, second))
+    if (second != NULL && replays > 0 && twins)
         plan.seconds = fmax(plan.seconds,
                             base_download_s(view, second) + unhashed_steps_s(view, second, flops) /
                                                                 group_speedup(view, second));
@@ -526,9 +508,7 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
         quote.has_trusted |= market->devices[i].trusted;
         quote.trusted_knows |=
             market->devices[i].trusted && device_supports_job(job, &market->devices[i]);
-        quote.old_count +=
-            !device_supports_job(job, &market->devices[i]) ||
-            (job->recipe.fed && !device_supports_segments(&job->recipe, &market->devices[i]));
+        quote.old_count += !device_supports_job(job, &market->devices[i]);
         rated &= market->devices[i].flops_per_s != 0;
     }
     quote.cost_nano = plan.flops * nano_per_flop;

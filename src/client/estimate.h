@@ -40,7 +40,6 @@ struct gm_estimate_job {
        check. */
     uint32_t owed_ppm;
     struct gm_op_set operations; /* the tensor operations that the gradient program uses */
-    uint64_t features; /* the GM_FEATURE_ bits that a worker needs for the gradient program */
     /* The size of the trained parameters, as f32 weights and as a 4-bit update. */
     uint64_t weights_bytes, update_bytes;
 };
@@ -60,7 +59,7 @@ struct gm_estimate_job gm_estimate_job_with_diloco(const struct gm_estimate_job 
 struct gm_estimate_device {
     uint64_t owner;
     bool trusted;
-    uint64_t features, profiles, memory_bytes, host_bytes, segment_bytes, price_min;
+    uint64_t profiles, memory_bytes, host_bytes, segment_bytes, price_min;
     uint64_t flops_per_s, up_bytes_per_s, verified_flops;
     /* The devices that can share one segment, this one included; 0 means 1. */
     uint32_t group_devices;
@@ -72,7 +71,6 @@ struct gm_estimate_market {
     uint64_t replay_first, audit_full_every, replica_ppm;
     enum gm_segments_policy segments;
     uint64_t segment_ms;
-    uint64_t features; /* the broker's GM_FEATURE_ bits */
     size_t device_count;
     struct gm_estimate_device devices[GM_SUPPLY_ROWS];
 };
@@ -99,9 +97,9 @@ struct gm_estimate {
     /* The number of devices that can run the job. If it is 0, the cost assumes providers with a
        verified track record. */
     uint32_t device_count;
-    uint32_t old_count; /* the number of devices whose worker software is too old for the job */
+    uint32_t old_count; /* the number of devices that lack an operation of the job */
     bool has_trusted;   /* A trusted worker is connected; no job starts without one. */
-    bool trusted_knows; /* Some trusted worker's software is new enough for the job. */
+    bool trusted_knows; /* Some trusted worker has all operations of the job. */
     /* No trusted worker can run the tasks that are reserved for trusted workers. */
     bool lacks_trusted;
     /* Every step must be run by two different providers, but only one can run the job. */

@@ -23,7 +23,7 @@ static enum gm_status segment_audit_cost_add(const struct gm_recipe *recipe,
     const double weight = 1.0 / DRAWS / (sum ? gm_segment_update_audit_interval(recipe) : 1);
     for (uint32_t i = 0; i < DRAWS; i++) {
         struct gm_challenge_token token =
-            gm_audit_challenge(recipe, samples, sum, i % GM_SEGMENT_OUTPUTS_EVERY == 0, true);
+            gm_audit_challenge(recipe, samples, sum, i % GM_SEGMENT_OUTPUTS_EVERY == 0);
         struct gm_evidence_cost cost;
         token.nonce[0] = (uint8_t)i;
         GM_TRY(audit_limit_record(gm_answer_cost(program, &token, &cost, err), audit));

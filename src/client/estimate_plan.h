@@ -4,7 +4,6 @@
 #define GM_CLIENT_ESTIMATE_PLAN_H
 
 #include "client/estimate.h"
-#include "message/features.h"
 #include "rules/audit.h"
 #include "rules/fit.h"
 #include "rules/speed.h"
@@ -83,11 +82,10 @@ static inline double base_download_s(const struct view *view,
 
 static inline struct gm_fit_offer device_fit_offer(const struct gm_estimate_device *device)
 {
-    return (struct gm_fit_offer){
-        .memory_bytes = device->memory_bytes,
-        .room = {(device->features & GM_FEATURE_RECOMPUTE) != 0, device->host_bytes},
-        .segment_bytes = device->segment_bytes,
-        .flops_per_s = (double)device->flops_per_s};
+    return (struct gm_fit_offer){.memory_bytes = device->memory_bytes,
+                                 .host_bytes = device->host_bytes,
+                                 .segment_bytes = device->segment_bytes,
+                                 .flops_per_s = (double)device->flops_per_s};
 }
 
 static inline bool task_fits_device(const struct view *view,

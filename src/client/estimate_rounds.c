@@ -169,8 +169,7 @@ static const struct gm_estimate_device *outer_step_device_find(const struct view
     const struct gm_estimate_device *best = NULL;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        if (device->trusted && (device->features & GM_FEATURE_DILOCO) != 0 &&
-            task_fits_device(view, device, GM_TASK_UPDATE) &&
+        if (device->trusted && task_fits_device(view, device, GM_TASK_UPDATE) &&
             (best == NULL || device->flops_per_s > best->flops_per_s))
             best = device;
     }

@@ -195,10 +195,6 @@ enum gm_status gm_feeder_halt(const struct gm_feeder *feeder, uint32_t step,
     struct gm_message request = {.type = GM_MESSAGE_FEED_HALT,
                                  .feed_halt = {.step = step, .ends_job = ends_job}};
     struct gm_msg_feeds feeds;
-    if ((gm_client_features(feeder->market->client) & GM_FEATURE_HALT) == 0)
-        return ends_job
-                   ? gm_error_set(err, GM_UNSUPPORTED, "the broker is too old to stop a job early")
-                   : GM_OK;
     memcpy(request.feed_halt.job, feeder->job, GM_ID_BYTES);
     memcpy(request.feed_halt.after, answers->bytes, GM_ROOT_BYTES);
     return feed_request_send(feeder, &request, &feeds, err);

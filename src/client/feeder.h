@@ -45,7 +45,7 @@ enum gm_status gm_feeder_append(const struct gm_feeder *feeder, uint32_t step,
                                 struct gm_error *err) GM_MUST_USE;
 
 /* With `ends_job`, stops the job before `step`. Otherwise it only asks for the weights at that
-   step, and does nothing at an older broker. Returns GM_STALE unless `answers` are the job's
+   step. Returns GM_STALE unless `answers` are the job's
    latest. */
 enum gm_status gm_feeder_halt(const struct gm_feeder *feeder, uint32_t step,
                               const struct gm_hash *answers, bool ends_job,

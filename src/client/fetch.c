@@ -205,13 +205,7 @@ static enum gm_status all_fetch(struct fetch *fetch, const uint8_t id[static GM_
                                 uint64_t step, const char *dir, struct gm_fetched *out,
                                 struct gm_error *err)
 {
-    const enum gm_status status = gm_state_view_get(fetch->market, id, step, &fetch->state, err);
-    if (status == GM_NOT_FOUND && step == GM_STATE_BEST &&
-        (gm_client_features(fetch->market->client) & GM_FEATURE_BEST) == 0)
-        return gm_error_set(err, GM_UNSUPPORTED,
-                            "the broker is too old to keep a job's best weights: its operator has "
-                            "to update gradmill");
-    GM_TRY(status);
+    GM_TRY(gm_state_view_get(fetch->market, id, step, &fetch->state, err));
     GM_TRY(recipe_get(fetch, err));
     GM_TRY(gradient_get(fetch, err));
     GM_TRY(files_write(fetch, dir, &out->params, err));

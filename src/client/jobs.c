@@ -7,14 +7,6 @@
 #include "base/mem.h"
 #include "base/warnings.h"
 
-/* The filter is applied here again, because an older broker ignores it. */
-static bool job_matches_filter(const struct gm_jobs_filter *filter, const struct gm_job_view *job)
-{
-    return (!filter->running || job->state == GM_JOB_RUNNING || job->rechecking) &&
-           (filter->match == NULL ||
-            gm_job_matches(gm_message_text(filter->match), job->job, job->name));
-}
-
 static enum gm_status partition_jobs_visit(struct gm_market *market,
                                            const struct gm_jobs_filter *filter,
                                            gm_jobs_visit_fn *visit, void *ctx, struct gm_error *err)
@@ -28,13 +20,10 @@ static enum gm_status partition_jobs_visit(struct gm_market *market,
     GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_JOB_LISTED, &reply, err));
     const struct gm_bytes ids = reply.message.job_listed.jobs;
     enum gm_status status = GM_OK;
-    if (filter->own && (gm_client_features(market->client) & GM_FEATURE_MEMBERS) == 0)
-        status = gm_error_set(err, GM_UNSUPPORTED,
-                              "this broker is too old to say whose jobs they are; name each job");
     for (size_t at = 0; at < ids.size_bytes && status == GM_OK; at += GM_ID_BYTES) {
         struct gm_job_view job;
         status = gm_job_view_get(market, ids.data + at, &job, err);
-        if (status == GM_OK && job_matches_filter(filter, &job))
+        if (status == GM_OK)
             status = visit(ctx, &job, err);
         else if (status == GM_NOT_FOUND) /* The job has expired since it was listed. */
             status = GM_OK;

@@ -14,7 +14,7 @@ typedef enum gm_status gm_jobs_visit_fn(void *ctx, const struct gm_job_view *job
                                         struct gm_error *err);
 
 /* Visits each partition's newest GM_JOBS_LISTED_MAX matching jobs, the oldest first, until `visit`
-   fails. GM_UNSUPPORTED: the broker is too old for `own`. */
+   fails. */
 enum gm_status gm_market_jobs(struct gm_market *market, const struct gm_jobs_filter *filter,
                               gm_jobs_visit_fn *visit, void *ctx, struct gm_error *err) GM_MUST_USE;
 

@@ -8,7 +8,6 @@
 #include "base/retry.h"
 #include "client/config.h"
 #include "client/terms.h"
-#include "message/reasons.h"
 #include "trust/blake3/blake3.h"
 
 enum {
@@ -54,6 +53,12 @@ bool gm_market_redo_await(struct gm_market *market, enum gm_status status, uint3
                           const struct gm_error *err)
 {
     return endures_disk(market, status, err) && trouble_await(market, GM_RETRY_REDO, retries, err);
+}
+
+bool gm_market_upgrade_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
+                             const struct gm_error *err)
+{
+    return status == GM_OUTDATED && trouble_await(market, GM_RETRY_WORKER, retries, err);
 }
 
 bool gm_market_place_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
@@ -129,8 +134,7 @@ static enum gm_status tour_ask(struct gm_market *market, struct gm_market_tour *
             gm_transfer_ask(&market->transfer, GM_PORT_CONTROL, request, expected, reply, &other);
         /* An enduring call is about a job, so any other refusal comes from the job's partition. */
         const bool is_final =
-            market->transfer.endures && status != GM_OK &&
-            (status != GM_NOT_FOUND || strstr(other.text, GM_WIRE_NO_JOB) == NULL);
+            market->transfer.endures && status != GM_OK && other.reason != GM_REASON_NO_JOB;
         if (status != GM_OK && err != NULL &&
             (first || is_final || status != GM_NOT_FOUND || other.reason == GM_REASON_JOB_LOST))
             *err = other;
@@ -271,15 +275,12 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .kept_unix_ms = info->kept_unix_ms,
         .given_nano = info->given_nano,
         .left_nano = info->left_nano,
-        .cost_nano = (gm_client_features(market->client) & GM_FEATURE_QUOTES) != 0 ? info->cost_nano
-                                                                                   : UINT64_MAX,
+        .cost_nano = info->cost_nano,
         .doubtful_steps = info->doubtful_steps,
         .clean_step = info->clean_step,
         .rechecking = info->rechecking != 0,
         .contestable = info->contestable != 0,
-        .single_steps = (gm_client_features(market->client) & GM_FEATURE_TWINS) != 0
-                            ? info->single_steps
-                            : UINT64_MAX,
+        .single_steps = info->single_steps,
         .moved_steps = info->moved_steps,
         .stored_steps = gm_u64_min(info->stored_steps, info->step),
         .trusted_steps = info->trusted_steps,
@@ -292,12 +293,8 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .inner_steps = info->inner_steps,
         .inner_step_count = info->inner_step_count,
         .fed = (enum gm_fed)info->fed,
-        .reasons = gm_message_job_reasons(info, gm_client_features(market->client)),
+        .reasons = info->reasons,
     };
-    if ((gm_client_features(market->client) & GM_FEATURE_EVIDENCE) == 0) {
-        out->stored_steps = out->step;
-        out->unrecorded_steps = out->step - gm_u64_min(out->single_steps, out->step);
-    }
     memcpy(out->job, info->job, GM_ID_BYTES);
     text_copy(out->name, sizeof out->name, info->name);
     text_copy(out->text, sizeof out->text, info->text);
@@ -329,10 +326,7 @@ enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[stat
     memcpy(request.curve_ask.job, id, GM_ID_BYTES);
     while (count > 0) {
         struct gm_reply reply;
-        const enum gm_status status =
-            gm_market_ask(market, &request, GM_MESSAGE_CURVE, &reply, err);
-        if (status != GM_OK)
-            return status == GM_UNSUPPORTED ? GM_OK : status;
+        GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_CURVE, &reply, err));
         const struct gm_bytes points = reply.message.curve.points;
         gm_buf_append(out, points.data, points.size_bytes);
         count = points.size_bytes / GM_POINT_BYTES;

@@ -51,6 +51,10 @@ bool gm_market_redo_await(struct gm_market *market, enum gm_status status, uint3
 /* The same if a market that `queues` has no place for another job. */
 bool gm_market_place_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
                            const struct gm_error *err);
+/* Waits before another attempt if the broker speaks another protocol, and returns whether it has.
+ */
+bool gm_market_upgrade_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
+                             const struct gm_error *err);
 void gm_market_close(struct gm_market *market);
 
 /* A job's id as 32 hex digits. */
@@ -123,8 +127,6 @@ enum gm_status gm_market_compose(struct gm_market *market, const struct gm_job_s
 enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed *composed,
                               uint32_t first_step, const struct gm_market_budget *budget,
                               struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;
-/* What the job needs that a broker with these features is too old for, in words; NULL: nothing. */
-const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t features);
 
 /* ---- from one broker to another (move.c) ---- */
 
@@ -150,12 +152,12 @@ struct gm_job_view {
     char profile[32];
     uint64_t kept_unix_ms; /* until then an ended job is there; 0: not known, or for good */
     uint64_t given_nano, left_nano;   /* of its budget */
-    uint64_t cost_nano;               /* so far; UINT64_MAX: the broker is too old to say */
+    uint64_t cost_nano;               /* so far */
     char currency[GM_CURRENCY_CHARS]; /* of a job with a budget */
     uint64_t doubtful_steps, clean_step;
     bool rechecking, contestable;
-    enum gm_fed fed;       /* by its buyer (job/feed.h) */
-    uint64_t single_steps; /* UINT64_MAX: the broker is too old to say */
+    enum gm_fed fed; /* by its buyer (job/feed.h) */
+    uint64_t single_steps;
     uint64_t moved_steps, disputes, disputed_steps;
     uint64_t stored_steps, trusted_steps, confirmed_steps,
         unrecorded_steps; /* message/assurance.h */
@@ -176,7 +178,7 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
 /* Returns `status`, that of a request about the job. If a restore lost the job, `err` says so. */
 enum gm_status gm_job_loss_explain(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                    enum gm_status status, struct gm_error *err) GM_MUST_USE;
-/* The losses from step `first` on, GM_POINT_BYTES each, appended; older brokers have none. */
+/* The losses from step `first` on, GM_POINT_BYTES each, appended. */
 enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                  uint64_t first, struct gm_buf *out,
                                  struct gm_error *err) GM_MUST_USE;

@@ -408,8 +408,6 @@ static enum gm_status saved_job_use(struct gm_composed *composed, const struct g
                                   ? (uint32_t)move->step
                                   : composed->recipe.step_count;
         status = giving->use(giving->ctx, composed, step, err);
-        if (status == GM_INVALID)
-            (void)gm_error_at(err, status, "this broker may be too old to resume a job");
         gm_recipe_programs_fini(&composed->programs);
     }
     gm_buf_fini(&programs.bytes);

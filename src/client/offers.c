@@ -91,12 +91,10 @@ static void memory_shortage_warn(const struct gm_market *market,
         (void)snprintf(beside, sizeof beside, ", or %s with %s of host memory",
                        gm_text_from_size(size, memory->offloaded_bytes),
                        gm_text_from_size(other, memory->host_bytes));
-    (void)snprintf(
-        text, sizeof text,
-        "no device that the broker lists has enough memory, so the job may wait: a "
-        "gradient task needs %s%s (%s where the worker or the broker is too old to recompute)",
-        gm_text_from_size(size, memory->least_bytes), beside,
-        gm_text_from_size(other, memory->plain_bytes));
+    (void)snprintf(text, sizeof text,
+                   "no device that the broker lists has enough memory, so the job may wait: a "
+                   "gradient task needs %s%s",
+                   gm_text_from_size(size, memory->least_bytes), beside);
     market->tell(market->tell_ctx, text);
 }
 
@@ -115,8 +113,8 @@ void gm_offer_memory_warn(struct gm_market *market, const struct gm_composed *co
     while (more && !fits && count < DEVICES_ASKED &&
            gm_offer_next(market, &last, &reply, &more, NULL) == GM_OK) {
         const struct gm_msg_offer *offer = &reply.message.offer;
-        const struct gm_task_room room = {offer->recomputes != 0, offer->host_memory_bytes};
-        fits = more && gm_task_memory_needed(&memory, room) <= offer->memory_bytes;
+        fits =
+            more && gm_task_memory_needed(&memory, offer->host_memory_bytes) <= offer->memory_bytes;
         count += more;
         gm_reply_fini(&reply);
     }

@@ -33,16 +33,14 @@ static enum gm_status name_check(const char *name, struct gm_error *err)
     return GM_OK;
 }
 
-/* Connects with a harmless request, to learn the broker's features and partitions. Brokers of the
-   first release do not support the request, which is no error. */
+/* Connects with a harmless request, to learn the broker's partitions. */
 static enum gm_status session_open(struct gm_market *market, struct gm_error *err)
 {
     const struct gm_message request = {.type = GM_MESSAGE_TERMS_ASK};
     struct gm_reply reply;
-    const enum gm_status status = gm_market_ask(market, &request, GM_MESSAGE_TERMS, &reply, err);
-    if (status == GM_OK)
-        gm_reply_fini(&reply);
-    return status == GM_UNSUPPORTED ? GM_OK : status;
+    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_TERMS, &reply, err));
+    gm_reply_fini(&reply);
+    return GM_OK;
 }
 
 /* Sets *found if the client's current partition has seen the request id. */
@@ -80,10 +78,6 @@ static enum gm_status request_id_locate(struct gm_market *market, struct gm_orde
     for (uint32_t partition = count == 0 ? 0 : 1; partition <= count; partition++) {
         gm_client_pin(market->client, partition);
         const enum gm_status status = request_id_find(market, order->id, &order->repeated, err);
-        if (status == GM_UNSUPPORTED)
-            return gm_error_set(err, status,
-                                "the broker is too old for --id, and could book the same id twice; "
-                                "nothing was sent: its operator has to update gradmill");
         if (status != GM_OK)
             return gm_error_at(err, status, "nothing was sent, as the id cannot be looked up");
         if (order->repeated)
@@ -100,13 +94,8 @@ static enum gm_status request_id_reserve(struct gm_market *market, const struct 
 {
     struct gm_message request = {.type = GM_MESSAGE_REQUEST_ASK, .request_ask.claim = partition};
     struct gm_reply reply;
-    bool found = false;
     memcpy(request.request_ask.request, order->id.bytes, GM_ID_BYTES);
     gm_client_pin(market->client, id_home_partition(&order->id, count));
-    /* The reply also tells the client this partition's features. */
-    GM_TRY(request_id_find(market, order->id, &found, err));
-    if ((gm_client_features(market->client) & GM_FEATURE_CLAIM) == 0)
-        return GM_OK;
     const enum gm_status status =
         gm_transfer_ask(&market->transfer, GM_PORT_CONTROL, &request, GM_MESSAGE_OK, &reply, err);
     if (status != GM_OK)
@@ -154,7 +143,6 @@ enum gm_status gm_order_begin(struct gm_market *market, struct gm_order *order,
     }
     if (order->job != NULL && !order->repeated)
         GM_TRY(job_partition_find(market, order->job, &partition, err));
-    order->durable = (gm_client_features(market->client) & GM_FEATURE_REQUESTS) != 0;
     if (order->name != NULL && !order->repeated && count > 1)
         GM_TRY(request_id_reserve(market, order, partition, count, err));
     if (!order->repeated)
@@ -162,8 +150,6 @@ enum gm_status gm_order_begin(struct gm_market *market, struct gm_order *order,
     if (order->name != NULL)
         return GM_OK;
     request_id_draw(order, partition, count);
-    if (!order->durable)
-        return GM_OK;
     (void)snprintf(text, sizeof text, "request id %s", order->drawn);
     user_notify(market, text);
     return duplicate_credit_find(market, order, err);
@@ -199,11 +185,6 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
     if (status == GM_OK || is_refusal(status))
         return status;
     (void)gm_error_because(err, GM_REASON_OUTCOME_UNKNOWN, status);
-    if (!order->durable)
-        return gm_error_at(err, status,
-                           UNKNOWN_TEXT
-                           ", so check "
-                           "gradmill account and gradmill status before you repeat it");
     return gm_error_at(err, status,
                        UNKNOWN_TEXT "; it is safe to "
                                     "repeat the command with %s%s",

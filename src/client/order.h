@@ -19,7 +19,6 @@ struct gm_order {
     /* Set by gm_order_begin. */
     struct gm_request_id id;
     char drawn[2 * GM_ID_BYTES + 1];
-    bool durable;  /* The broker remembers request ids permanently. */
     bool repeated; /* The broker has already seen this request id. */
     /* The broker has an earlier credit with the same account, amount and note. */
     bool note_repeated;
@@ -27,8 +26,7 @@ struct gm_order {
 
 /* Chooses the request's id and partition, and pins the client to that partition until
    gm_order_send. The request does not take effect yet. A random id is reported through
-   `market->tell`. Returns GM_UNSUPPORTED if the user chose an id and the broker is too old to
-   honour it. */
+   `market->tell`. */
 enum gm_status gm_order_begin(struct gm_market *market, struct gm_order *order,
                               struct gm_error *err) GM_MUST_USE;
 

@@ -13,11 +13,8 @@ enum gm_status gm_market_job_recheck_request(struct gm_market *market,
     struct gm_order order = {.name = choice->name, .job = id};
     struct gm_job_view view;
     GM_TRY(gm_job_view_get(market, id, &view, err));
-    if ((gm_client_features(market->client) & GM_FEATURE_RECHECK) == 0)
-        return gm_error_set(err, GM_UNSUPPORTED, "this broker is too old to recheck jobs");
-    const bool disputed =
-        view.disputed_steps > 0 && (gm_client_features(market->client) & GM_FEATURE_PRESENCE) != 0;
-    *needed = view.doubtful_steps > 0 || ((view.contestable || disputed) && !choice->keep);
+    *needed =
+        view.doubtful_steps > 0 || ((view.contestable || view.disputed_steps > 0) && !choice->keep);
     if (!*needed)
         return GM_OK;
     request.budget = (struct gm_msg_budget){

@@ -13,9 +13,6 @@
 #include "client/offers.h"
 #include "client/order.h"
 #include "client/terms.h"
-#include "job/best.h"
-#include "job/diloco.h"
-#include "job/evaluation.h"
 #include "train/compose/compose_words.h"
 #include "train/local/exported_precision.h"
 #include "trust/blake3/blake3.h"
@@ -60,22 +57,13 @@ static enum gm_status blobs_send(struct gm_market *market, const struct gm_compo
     return status;
 }
 
-/* Checks that --second can be honoured. An older broker would ignore the named key, and choose the
-   second worker itself. */
-static enum gm_status second_key_check(const struct gm_market *market,
-                                       const struct gm_recipe *recipe,
+static enum gm_status second_key_check(const struct gm_recipe *recipe,
                                        const struct gm_market_budget *budget, struct gm_error *err)
 {
-    if (budget->second.size_bytes == 0)
-        return GM_OK;
-    if (recipe->replicate_ppm != GM_PPM)
+    if (budget->second.size_bytes > 0 && recipe->replicate_ppm != GM_PPM)
         return gm_error_set(err, GM_USAGE,
                             "--second needs \"verify\": {\"replicate\": 1} in the job");
-    return (gm_client_features(market->client) & GM_FEATURE_TWINS) != 0
-               ? GM_OK
-               : gm_error_set(
-                     err, GM_UNSUPPORTED,
-                     "the broker is too old for --second: its operator has to update gradmill");
+    return GM_OK;
 }
 
 /* Compares the job's costs with and without having every step computed by two different workers. */
@@ -131,15 +119,13 @@ static void quoted_cost_report(const struct gm_market *market, const struct gm_r
         market->tell(market->tell_ctx, gm_market_quote_replicate_note(quoted));
 }
 
-/* Gets the terms, and goes to the partition that has room. Older brokers have no prices. */
+/* Gets the terms, and goes to the partition that has room. */
 static enum gm_status terms_get_and_route(struct gm_market *market,
                                           const struct gm_market_budget *budget,
                                           struct gm_market_quote *out, struct gm_error *err)
 {
-    *out = (struct gm_market_quote){.knows_devices = false};
-    const enum gm_status status = gm_market_terms_get(market, &out->terms, err);
-    if (status != GM_OK)
-        return status == GM_UNSUPPORTED && budget->nano == 0 ? GM_OK : status;
+    *out = (struct gm_market_quote){.at_sites = false};
+    GM_TRY(gm_market_terms_get(market, &out->terms, err));
     if (out->terms.partition != 0 && budget->id == NULL)
         gm_client_go(market->client, out->terms.partition);
     return GM_OK;
@@ -196,135 +182,10 @@ static enum gm_status refusal_explain(struct gm_market *market,
     return gm_error_set(err, status, "%s; to get credits: %s", why.text, quoted->terms.help);
 }
 
-static bool reads_quantized(const struct gm_program *program)
-{
-    for (uint32_t i = 0; i < program->input_count; i++) {
-        if (gm_dtype_is_quant(program->inputs[i].desc.dtype))
-            return true;
-    }
-    return false;
-}
-
-static bool has_operation(const struct gm_program *program, enum gm_op op)
-{
-    for (uint32_t i = 0; i < program->node_count; i++) {
-        if (program->nodes[i].op == op)
-            return true;
-    }
-    return false;
-}
-
-/* Returns the operations that a broker without GM_FEATURE_BEST knows at most. They are listed here
-   because brokers do not report theirs. */
-static struct gm_op_set old_broker_operations(void)
-{
-    static const enum gm_op added[] = {GM_OP_MIDDLE, GM_OP_PADDING, GM_OP_ROPE_ANGLES,
-                                       GM_OP_ATTENTION_NEXT};
-    struct gm_op_set set = gm_op_set_first;
-    for (size_t i = 0; i < sizeof added / sizeof *added; i++)
-        gm_op_set_add(&set, added[i]);
-    return set;
-}
-
-/* Returns the user's name for the feature of a job that needs operations which a broker without
-   GM_FEATURE_BEST lacks, or NULL if there is none. */
-static const char *feature_needing_new_ops(const struct gm_recipe_programs *programs)
-{
-    const struct gm_program *const all[] = {programs->init, programs->gradient, programs->second,
-                                            programs->update, programs->evaluate};
-    const struct gm_op_set old = old_broker_operations();
-    struct gm_op_set needed = {{0}};
-    for (size_t i = 0; i < sizeof all / sizeof(const struct gm_program *); i++) {
-        if (all[i] != NULL)
-            gm_op_set_add_program(&needed, all[i]);
-    }
-    if (gm_op_set_holds(&old, &needed))
-        return NULL;
-    if (has_operation(programs->gradient, GM_OP_TOKEN_LOSSES))
-        return "DPO";
-    return has_operation(programs->gradient, GM_OP_UNPACK) ? "data.packing"
-                                                           : "newer operations for its model";
-}
-
-/* Names the newer operations that an exported model needs from the broker, or returns NULL. Only
-   the gradient program is searched, because it contains the whole graph. */
-static const char *newer_operations_text(const struct gm_program *gradient)
-{
-    const bool has_softmax = has_operation(gradient, GM_OP_SOFTMAX);
-    if (has_operation(gradient, GM_OP_PERMUTE))
-        return has_softmax ? "the operations permute and softmax" : "the operation permute";
-    return has_softmax ? "the operation softmax" : NULL;
-}
-
 /* `model` is NULL for a job that was saved from another broker. */
 static bool has_adapter(const struct gm_composed *composed)
 {
     return composed->model != NULL && composed->model->base != NULL;
-}
-
-static bool shares_prefixes(const struct gm_recipe_programs *programs)
-{
-    return gm_packed_shares_prefixes(programs->gradient) ||
-           (programs->evaluate != NULL && gm_packed_shares_prefixes(programs->evaluate));
-}
-
-static const char VERSION_3[] = "version 3 of the job file";
-
-const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t features)
-{
-    const struct gm_recipe *recipe = &composed->recipe;
-    const struct gm_program *gradient = composed->programs.gradient;
-    const char *newer = feature_needing_new_ops(&composed->programs);
-    const char *lacks = NULL;
-    if (gm_profile_is_tensor(recipe->profile) && recipe->profile >= GM_PROFILE_TENSOR25 &&
-        (features & GM_FEATURE_TENSOR_2) == 0)
-        lacks = gm_profile_name(recipe->profile);
-    if (recipe->profile == GM_PROFILE_INT8 && (features & GM_FEATURE_INT8) == 0)
-        lacks = gm_profile_name(recipe->profile);
-    if (recipe->sum_version == GM_SECAGG_V2 && (features & GM_FEATURE_SECAGG_V2) == 0)
-        lacks = "version 2 of secure aggregation";
-    if (reads_quantized(gradient) && (features & GM_FEATURE_QUANT) == 0)
-        lacks = "quantized weights";
-    if (gm_recipe_saves(recipe) && (features & GM_FEATURE_BEST) == 0)
-        lacks = recipe->patience != 0 ? "train.early_stopping" : "train.save_every";
-    if (newer != NULL && (features & GM_FEATURE_BEST) == 0)
-        lacks = composed->job != NULL && composed->job->data.batched ? "version 2 of the job file"
-                                                                     : newer;
-    if (has_operation(gradient, GM_OP_TANH) && (features & GM_FEATURE_EXPERTS) == 0)
-        lacks = "soft-capped logits";
-    if (has_operation(gradient, GM_OP_EXPERT_MATMUL) && (features & GM_FEATURE_EXPERTS) == 0)
-        lacks = "mixtures of experts";
-    if (has_operation(gradient, GM_OP_ANSWER_ROWS) && (features & GM_FEATURE_FEEDS) == 0)
-        lacks = "version 2 of the job file";
-    if (gm_diloco_is_outer(recipe) && (features & GM_FEATURE_DILOCO) == 0)
-        lacks = "train.diloco";
-    if (gm_recipe_needs_version_3(recipe) && (features & GM_FEATURE_VERSION_3) == 0)
-        lacks = VERSION_3;
-    if (recipe->fed && composed->job != NULL && composed->job->train.early_stopping != 0 &&
-        (features & GM_FEATURE_HALT) == 0)
-        lacks = "stopping GRPO early (train.early_stopping)";
-    if (recipe->fed && (features & GM_FEATURE_FEEDS) == 0)
-        lacks = "rollouts";
-    if (shares_prefixes(&composed->programs) && (features & GM_FEATURE_VERSION_3) == 0)
-        lacks = VERSION_3;
-    if (newer_operations_text(gradient) != NULL && (features & GM_FEATURE_SOFTMAX) == 0)
-        lacks = newer_operations_text(gradient);
-    return lacks;
-}
-
-/* Fails if the broker is too old for the job. This runs before the upload, which can take hours. */
-static enum gm_status broker_features_check(struct gm_market *market,
-                                            const struct gm_composed *composed,
-                                            struct gm_error *err)
-{
-    const char *lacks = gm_market_broker_lacks(composed, gm_client_features(market->client));
-    if (lacks == NULL)
-        return GM_OK;
-    const bool has_remedy = composed->job != NULL && strcmp(lacks, VERSION_3) == 0;
-    return gm_error_set(err, GM_UNSUPPORTED,
-                        "the job requires %s, and the broker is too old for it: %sits operator has "
-                        "to update gradmill",
-                        lacks, has_remedy ? "write \"version\": 2 in the job file, or " : "");
 }
 
 /* Fails if the job is gone. A broker remembers a request id even after its job has been removed. */
@@ -423,8 +284,6 @@ static enum gm_status submit_dry_run(struct gm_market *market, const struct gm_c
         .type = GM_MESSAGE_SUBMIT,
         .submit = {.budget_nano = budget->nano, .trial_bytes = stored_bytes(composed)}};
     struct gm_buf recipe;
-    if ((gm_client_features(market->client) & GM_FEATURE_FLEET) == 0)
-        return GM_OK;
     gm_buf_init(&recipe, GM_RECIPE_ENCODED_MAX);
     if (gm_recipe_encode(&composed->recipe, &recipe) == GM_OK)
         memcpy(request.submit.recipe, gm_blake3(recipe.data, recipe.size_bytes).bytes,
@@ -479,7 +338,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     struct gm_order order = {.name = budget->id};
     struct gm_market_quote quoted;
     GM_TRY(terms_get_and_route(market, budget, &quoted, err));
-    GM_TRY(second_key_check(market, &composed->recipe, budget, err));
+    GM_TRY(second_key_check(&composed->recipe, budget, err));
     /* A failed quote does not stop the submission. */
     if ((quoted.terms.price == 0 ||
          gm_market_quote_make(market, composed, first_step, budget, &quoted, NULL) == GM_OK) &&
@@ -491,9 +350,6 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
         market->tell(market->tell_ctx,
                      GM_WARNING "--pay has no effect on a job that can be verified");
     GM_TRY(gm_order_begin(market, &order, err));
-    GM_TRY(broker_features_check(market, composed, err));
-    if (budget->priority != 0 && (gm_client_features(market->client) & GM_FEATURE_MEMBERS) == 0)
-        return gm_error_set(err, GM_UNSUPPORTED, "--priority: this broker is too old for it");
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
     *sent = (struct gm_market_sent){
         .profile = composed->recipe.profile,
@@ -516,8 +372,7 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
                                         struct gm_market_quote *out, struct gm_error *err)
 {
     GM_TRY(terms_get_and_route(market, budget, out, err));
-    GM_TRY(broker_features_check(market, composed, err));
-    GM_TRY(second_key_check(market, &composed->recipe, budget, err));
+    GM_TRY(second_key_check(&composed->recipe, budget, err));
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
     (void)gm_offer_tensor_cores_check(market, &composed->recipe, has_adapter(composed));
     GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));

@@ -106,7 +106,6 @@ static struct gm_estimate_device device_read(const uint8_t row[static GM_SUPPLY_
         at[i] = gm_load_u64(row);
     struct gm_estimate_device device = {.owner = at[GM_SUPPLY_OWNER],
                                         .trusted = at[GM_SUPPLY_TRUSTED] != 0,
-                                        .features = at[GM_SUPPLY_FEATURES],
                                         .profiles = at[GM_SUPPLY_PROFILES],
                                         .memory_bytes = at[GM_SUPPLY_MEMORY_BYTES],
                                         .host_bytes = at[GM_SUPPLY_HOST_BYTES],
@@ -131,10 +130,7 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
                        .workers = workers}};
     struct gm_reply reply;
     memcpy(request.supply_ask.program, job->recipe.gradient_program.bytes, GM_ROOT_BYTES);
-    const enum gm_status status = gm_market_ask(market, &request, GM_MESSAGE_SUPPLY, &reply, err);
-    out->knows_devices = status == GM_OK;
-    if (status != GM_OK)
-        return status == GM_UNSUPPORTED ? GM_OK : status;
+    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_SUPPLY, &reply, err));
     const struct gm_msg_supply *said = &reply.message.supply;
     supply->replay_first = said->replay_first;
     supply->audit_full_every = said->audit_full_every;
@@ -195,11 +191,9 @@ enum gm_status gm_market_unauditable_share_tell(const struct gm_market *market,
     if (market->tell == NULL || !gm_profile_is_exact(composed->recipe.profile))
         return GM_OK;
     GM_TRY(gm_audit_job_unreached(&composed->recipe, &composed->programs, &found, err));
-    const bool replays = (gm_client_features(market->client) & GM_FEATURE_BOUNDED) != 0;
     if (found.ppm >= GM_UNREACHED_RESOLUTION_PPM)
-        gm_unreached_text_append(&(struct gm_unreached){true, found.ppm, found.older_ppm,
-                                                        replays ? gm_audit_owed_ppm(found.ppm) : 0},
-                                 text);
+        gm_unreached_text_append(
+            &(struct gm_unreached){true, found.ppm, gm_audit_owed_ppm(found.ppm)}, text);
     for (char *line = text, *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
         *end = '\0';
         market->tell(market->tell_ctx, line);
@@ -207,25 +201,11 @@ enum gm_status gm_market_unauditable_share_tell(const struct gm_market *market,
     return GM_OK;
 }
 
-static void quote_unaudited_share_set(const struct gm_recipe *recipe, uint64_t features,
-                                      struct gm_estimate_job *job, struct gm_market_quote *out)
-{
-    out->lacks_replays = job->owed_ppm > 0 && (features & GM_FEATURE_BOUNDED) == 0;
-    if (out->lacks_replays) {
-        job->recipe.replay_ppm = recipe->replay_ppm;
-        job->owed_ppm = 0;
-    }
-    out->unreached = (struct gm_unreached){true, job->audit.unreached.ppm,
-                                           job->audit.unreached.older_ppm, job->owed_ppm};
-}
-
 enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_composed *composed,
                                     uint32_t first_step, const struct gm_market_budget *budget,
                                     struct gm_market_quote *out, struct gm_error *err)
 {
-    enum { USUAL_REPLICA_PPM = 10000 };
-    struct gm_estimate_market supply = {.price = out->terms.price,
-                                        .replica_ppm = USUAL_REPLICA_PPM};
+    struct gm_estimate_market supply = {.price = out->terms.price};
     struct gm_estimate_job job;
     const uint64_t samples =
         out->terms.has_held ? out->terms.held.terms.audit_samples : GM_AUDIT_SAMPLES_DEFAULT;
@@ -239,9 +219,8 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
     out->checkable = gm_profile_is_exact(job.recipe.profile) && job.recipe.site_count == 0;
     out->at_sites = job.recipe.site_count > 0;
     GM_TRY(supply_get(market, &job, budget->workers, &supply, out, err));
-    supply.features = gm_client_features(market->client);
     if (out->checkable && samples != 0)
-        quote_unaudited_share_set(&composed->recipe, supply.features, &job, out);
+        out->unreached = (struct gm_unreached){true, job.audit.unreached.ppm, job.owed_ppm};
     out->advice = advice_make(composed, job, &supply);
     out->quote = gm_estimate_make(&job, &supply, budget->nano);
     job.recipe.replicate_ppm = job.recipe.replicate_ppm == GM_PPM ? 0 : GM_PPM;

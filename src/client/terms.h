@@ -8,7 +8,7 @@
 #include "trust/token/token_terms.h"
 
 /* Returns the operator's name for the currency, sanitized for display, or "credits" if the broker
-   is too old or does not answer. The broker is asked only once. The text lives as long as
+   does not answer. The broker is asked only once. The text lives as long as
    `market`. */
 const char *gm_market_currency(struct gm_market *market);
 
@@ -17,14 +17,14 @@ struct gm_market_terms {
     uint32_t partition; /* the partition with most room for a job; 0: this one */
     /* A sentence that tells the user how to get credits, sanitized for display. */
     char help[GM_WIRE_TEXT_MAX];
-    /* The signed terms in force, and those announced for later. Older brokers send neither. */
+    /* The signed terms in force, and those announced for later. */
     bool has_held, has_next;
     struct gm_terms_token held, next;
     bool is_private; /* The broker serves only this command, on the user's own hosts. */
 };
 /* Returns the text that a quote shows as the cost when the broker charges nothing. */
 const char *gm_market_no_price_text(const struct gm_market_terms *terms);
-/* Fetches the broker's terms. Returns GM_UNSUPPORTED if the broker is too old to have prices. */
+/* Fetches the broker's terms. */
 enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_terms *out,
                                    struct gm_error *err) GM_MUST_USE;
 
@@ -41,13 +41,9 @@ struct gm_market_quote {
        can be verified. */
     bool replicated, checkable;
     struct gm_unreached unreached;
-    /* Audits miss too much of the work, and the broker is too old to make up for it with
-       replays. */
-    bool lacks_replays;
     struct gm_advice advice;
     struct gm_market_terms terms;
-    bool knows_devices; /* false if the broker is too old to list its devices */
-    bool at_sites;      /* The job is federated: it runs at the sites that hold the data. */
+    bool at_sites; /* The job is federated: it runs at the sites that hold the data. */
     bool price_moves;
     double audit_bytes; /* the size of the evidence for one audit of a segment */
     uint64_t device_count, jobs_running;

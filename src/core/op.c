@@ -76,9 +76,6 @@ bool gm_op_set_holds(const struct gm_op_set *whole, const struct gm_op_set *part
     return missing == 0;
 }
 
-const struct gm_op_set gm_op_set_first = {{0xfe, 0xff, 0xf3, 0x4f, 0x00, 0x1f, 0x0c, 0xf0, 0xc3,
-                                           0x03, 0x0f, 0x7c, 0xf0, 0x01, 0x00, 0x00}};
-
 static enum gm_status check_attr(const struct gm_op_desc *desc, uint32_t i, uint64_t value,
                                  struct gm_error *err)
 {

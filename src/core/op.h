@@ -111,8 +111,6 @@ void gm_op_set_add_program(struct gm_op_set *set, const struct gm_program *progr
 void gm_op_set_add_known(struct gm_op_set *set);
 /* Whether all of `part` are in `whole`. */
 bool gm_op_set_holds(const struct gm_op_set *whole, const struct gm_op_set *part);
-/* What a program knows that does not say it: those of the first release. */
-extern const struct gm_op_set gm_op_set_first;
 
 /* The whole check of one call: number of inputs and dimensions, kinds and bounds of attributes,
    then the operation's own rule. Nothing a call reads or writes may be empty. `call->attrs` holds

@@ -11,7 +11,7 @@
 
 enum {
     GM_TASK_ENCODED_MAX = 640 << 10, /* room for all inputs that a program can have */
-    GM_TASK_SHORT_MAX = 60 << 10,    /* any worker takes as much (GM_FEATURE_LONG) */
+    GM_TASK_SHORT_MAX = 60 << 10,    /* a recipe's fan-in keeps tasks below this */
 };
 
 /* Numbers are stable. */

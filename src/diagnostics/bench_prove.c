@@ -26,7 +26,6 @@ struct prover {
     struct gm_runner *runner; /* NULL if the device has nothing to prove. */
     struct gm_capacity_proven proven;
     struct gm_report_proof proofs[3];
-    bool knows_rates;     /* The broker accepts proofs of tensor core rates. */
     uint32_t proof_count; /* Finished proofs. New tokens go into proofs[proof_count]. */
     pthread_t thread;
     enum gm_status (*work)(struct prover *p, struct gm_error *err);
@@ -164,7 +163,6 @@ static enum gm_status challenge_run_and_verify(struct prover *p, struct gm_error
     GM_TRY(stop_check(p, err));
     GM_TRY(status);
     GM_TRY(proof_verify(p, err));
-    p->knows_rates = (gm_client_features(p->market.client) & GM_FEATURE_RATES) != 0;
     prover_close(p);
     return GM_OK;
 }
@@ -217,7 +215,7 @@ static enum gm_status tensor_rate_prepare(struct prover *p, struct gm_error *err
     const struct gm_price_facts claims = gm_price_claims(&p->report->devices[p->index]);
     if (gm_profile_is_tensor(native))
         p->slot.flops_per_s = (uint64_t)claims.tensor_flops_per_s[native];
-    if (!p->knows_rates || !matmul_chain_choose(p, GM_CAPACITY_RATE))
+    if (!matmul_chain_choose(p, GM_CAPACITY_RATE))
         return GM_OK;
     p->asked.chain.profile = native;
     return prover_open(p, err);
@@ -273,10 +271,10 @@ static enum gm_status tensor_rates_prove(struct prover *provers, uint32_t count,
         i++;
     if (i == count)
         return GM_OK;
-    if (!provers[i].knows_rates || 3 * count > GM_REPORT_PROOFS_MAX) {
-        gm_call_log(provers[i].call, GM_LOG_INFO, "the rate of tensor cores is not proven: %s",
-                    provers[i].knows_rates ? "a report has room for that of ten devices"
-                                           : "the broker is too old for that");
+    if (3 * count > GM_REPORT_PROOFS_MAX) {
+        gm_call_log(
+            provers[i].call, GM_LOG_INFO,
+            "the rate of tensor cores is not proven: a report has room for that of ten devices");
         return GM_OK;
     }
     GM_TRY(provers_run_parallel(provers, count, tensor_rate_prepare, err));

@@ -167,7 +167,6 @@ static enum gm_status broker_devices_fetch(struct gm_market *market,
         list[i] = (struct gm_init_card){
             .memory_bytes = row_u64_at_column(row, GM_SUPPLY_MEMORY_BYTES),
             .host_bytes = row_u64_at_column(row, GM_SUPPLY_HOST_BYTES),
-            .features = row_u64_at_column(row, GM_SUPPLY_FEATURES),
             .flops_per_s = (double)row_u64_at_column(row, GM_SUPPLY_FLOPS_PER_S),
             .native = native < GM_PROFILE_END ? (enum gm_profile)native : GM_PROFILE_EXACT,
             .group_count = i < groups.size_bytes ? groups.data[i] : 1,
@@ -193,7 +192,6 @@ static enum gm_status job_plan_for_broker(struct gm_buyer *buyer, struct gm_erro
     struct gm_market_quote quoted;
     enum gm_draft_fit fit;
     GM_TRY(broker_devices_fetch(market, list, &cards.count, err));
-    cards.broker_features = gm_client_features(market->client);
     const struct gm_draft_target target = gm_init_cards_to_draft_target(&cards);
     GM_TRY(gm_draft_adapt_to_devices(&init->draft, &target, &fit, err));
     gm_composed_describe_marked(&init->draft.composed, market->tell, market->tell_ctx);
@@ -230,10 +228,8 @@ static size_t cards_list(const struct gm_host_devices *hosts, size_t host_count,
             continue;
         memory_bytes = gm_u64_min(memory_bytes, host->memory_bytes);
         host_bytes = gm_u64_min(host_bytes, gm_host_pinned_bytes(host));
-        out[count++] = (struct gm_init_card){
-            .features = GM_FEATURES_ALL & ~(host->is_current ? 0 : GM_FEATURE_VERSION_3),
-            .native = host->native,
-            .group_count = host->gpu_count};
+        out[count++] =
+            (struct gm_init_card){.native = host->native, .group_count = host->gpu_count};
     }
     for (size_t i = 0; i < count; i++) {
         out[i].memory_bytes = memory_bytes;
@@ -246,7 +242,7 @@ static enum gm_status job_plan_for_hosts(struct init *init, struct gm_error *err
 {
     struct gm_host_devices hosts[GM_HOSTS_MAX];
     struct gm_init_card list[GM_HOSTS_MAX];
-    struct gm_init_cards cards = {"the hosts' devices", GM_FEATURES_ALL, list, 0};
+    struct gm_init_cards cards = {"the hosts' devices", list, 0};
     const char *cost = init->draft.cost;
     enum gm_draft_fit fit;
     size_t count;

@@ -1,13 +1,10 @@
 #include "init/init_cards.h"
 
 #include "base/mem.h"
-#include "message/features.h"
 #include "rules/fit.h"
 
 enum {
     TENSOR_CORE_GAIN = 4, /* Tensor cores are at least this many times as fast as f32. */
-    /* A job stays at an older version if outdated workers have a quarter of the speed. */
-    OLDER_PART = 4,
 };
 
 static double speed_of(const struct gm_init_card *card)
@@ -46,23 +43,6 @@ static enum gm_profile profile_choose(const struct gm_init_cards *cards)
                : GM_PROFILE_EXACT;
 }
 
-/* Names who is too old for version 3 of the job file, or returns NULL. A few outdated workers are
-   ignored, since a large market always has some. */
-static const char *outdated_party_text(const struct gm_init_cards *cards)
-{
-    double all = 0, older = 0;
-    if ((cards->broker_features & GM_FEATURE_VERSION_3) == 0)
-        return "the broker is";
-    for (const struct gm_init_card *card = cards->list; card < cards->list + cards->count; card++) {
-        const bool is_older = (card->features & GM_FEATURE_VERSION_3) == 0;
-        if (card->trusted && is_older)
-            return "a trusted worker is";
-        all += card->trusted ? 0 : speed_of(card);
-        older += is_older ? speed_of(card) : 0;
-    }
-    return older > 0 && OLDER_PART * older >= all ? "many of the workers are" : NULL;
-}
-
 static enum gm_status cards_fit_check(const void *ctx, const struct gm_composed *composed,
                                       enum gm_draft_fit *out, struct gm_error *err)
 {
@@ -73,10 +53,9 @@ static enum gm_status cards_fit_check(const void *ctx, const struct gm_composed 
     GM_TRY(gm_job_sizes_lower(&composed->recipe, &composed->programs, &sizes, err));
     *out = GM_DRAFT_TOO_LARGE;
     for (const struct gm_init_card *card = cards->list; card < cards->list + cards->count; card++) {
-        const struct gm_fit_offer offer = {
-            .memory_bytes = card->memory_bytes,
-            .room = {(card->features & GM_FEATURE_RECOMPUTE) != 0, card->host_bytes},
-            .segment_bytes = UINT64_MAX};
+        const struct gm_fit_offer offer = {.memory_bytes = card->memory_bytes,
+                                           .host_bytes = card->host_bytes,
+                                           .segment_bytes = UINT64_MAX};
         if (!is_native(card, native))
             continue;
         if (gm_fit_device_bytes(&sizes) <= card->memory_bytes)
@@ -94,7 +73,6 @@ struct gm_draft_target gm_init_cards_to_draft_target(const struct gm_init_cards 
     struct gm_draft_target target = {
         .name = cards->name,
         .remote = true,
-        .too_old = outdated_party_text(cards),
         .native = profile_choose(cards),
         .int8_gains = bf16 > 0 && 1.5 * bf16 < native_speed_total(cards, GM_PROFILE_EXACT),
         .holds = cards_fit_check,

@@ -7,7 +7,6 @@
 
 struct gm_init_card {
     uint64_t memory_bytes, host_bytes;
-    uint64_t features;      /* The protocol features of the device's worker (message/features.h). */
     double flops_per_s;     /* The f32 speed, or 0 if it is unknown. */
     enum gm_profile native; /* The numerics profile of its tensor cores, as in struct gm_device. */
     uint32_t group_count;   /* The number of equal GPUs in its machine, including this one. */
@@ -16,7 +15,6 @@ struct gm_init_card {
 
 struct gm_init_cards {
     const char *name; /* A name for the whole set of devices, used in explanations to the user. */
-    uint64_t broker_features;
     const struct gm_init_card *list;
     size_t count; /* at least 1 */
 };

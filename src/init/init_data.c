@@ -487,8 +487,6 @@ static enum gm_status settings_apply(struct gm_draft *draft, struct gm_error *er
     GM_TRY(status);
     json_decref(draft->job);
     draft->job = json_incref(doc->root);
-    draft->version_open = json_object_get(doc->root, "version") != NULL &&
-                          json_object_get(doc->set, "version") == NULL;
     gm_json_free(doc);
     return GM_OK;
 }

@@ -111,16 +111,6 @@ static enum gm_status shared_system_prompt_adopt(struct gm_draft *draft,
 
 /* ---- choices for the devices ---- */
 
-static enum gm_status version_choose(struct gm_draft *draft, const struct gm_draft_target *target,
-                                     struct gm_error *err)
-{
-    if (!draft->version_open || target->too_old == NULL)
-        return GM_OK;
-    gm_draft_choice_explain(draft, "version", "2, because %s too old for version 3",
-                            target->too_old);
-    return gm_draft_set(draft, NULL, "version", json_integer(2), err);
-}
-
 static enum gm_status precision_choose(struct gm_draft *draft, const struct gm_draft_target *target,
                                        struct gm_error *err)
 {
@@ -182,7 +172,6 @@ enum gm_status gm_draft_adapt_to_devices(struct gm_draft *draft,
     draft->cost[0] = '\0';
     if (draft->job == NULL || draft->choices == NULL)
         return gm_error_no_memory(err);
-    GM_TRY(version_choose(draft, target, err));
     GM_TRY(precision_choose(draft, target, err));
     GM_TRY(gm_draft_fit_check(draft, target, fit, err));
     GM_TRY(shared_system_prompt_adopt(draft, target, fit, err));

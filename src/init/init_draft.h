@@ -16,7 +16,6 @@ struct gm_draft {
     /* gm_draft_begin sets the next five members. */
     /* Snapshots from before any choice that depends on the devices. */
     json_t *begun_job, *begun_choices;
-    bool version_open; /* The user has not set the job's "version". */
     /* The draft failed because the data must first be converted to JSON Lines. */
     bool needs_conversion;
     bool unreadable; /* No training objective can read the records. */
@@ -33,9 +32,7 @@ enum gm_draft_fit { GM_DRAFT_FITS, GM_DRAFT_OFFLOADS, GM_DRAFT_TOO_LARGE };
 /* The devices that the job is for. This is all that the draft's choices know about the hardware. */
 struct gm_draft_target {
     const char *name;
-    bool remote; /* The devices belong to other machines. */
-    /* Names what is too old for version 3 of the job file, as in "the broker is", or is NULL. */
-    const char *too_old;
+    bool remote;            /* The devices belong to other machines. */
     enum gm_profile native; /* The numerics profile of the tensor cores, as in struct gm_device. */
     bool int8_gains;        /* int8 would be much faster on these devices. */
     uint32_t card_count;    /* How many GPUs could share a step; 0 or 1 means one device. */

@@ -27,7 +27,7 @@ double gm_evaluation_job_operations(const struct gm_recipe *recipe,
 }
 
 /* The sum is a double, so that adding many tasks causes no visible rounding error. For a single
-   task, the result has the same bits as the f32 division that older peers compute. */
+   task, the result has the same bits as an f32 division. */
 uint32_t gm_evaluation_loss_bits(const struct gm_evaluation_part *parts, uint32_t count)
 {
     assert(count > 0);

@@ -182,14 +182,11 @@ void gm_task_memory_join(struct gm_task_memory *memory, const struct gm_task_mem
 
 /* Whatever does not fit in the worker's host memory stays on the device. Only whole tensors are
    offloaded, so up to one tensor's worth of host memory may stay unused. */
-uint64_t gm_task_memory_needed(const struct gm_task_memory *memory, struct gm_task_room room)
+uint64_t gm_task_memory_needed(const struct gm_task_memory *memory, uint64_t host_bytes)
 {
-    if (!room.recomputes)
-        return memory->plain_bytes;
-    if (room.host_bytes >= memory->host_bytes)
+    if (host_bytes >= memory->host_bytes)
         return memory->offloaded_bytes;
-    const uint64_t saved_bytes =
-        room.host_bytes - gm_u64_min(room.host_bytes, memory->host_tensor_bytes);
+    const uint64_t saved_bytes = host_bytes - gm_u64_min(host_bytes, memory->host_tensor_bytes);
     return gm_u64_min(memory->least_bytes,
                       memory->offloaded_bytes + memory->host_bytes - saved_bytes);
 }

@@ -16,12 +16,6 @@ struct gm_task_memory {
     uint64_t host_tensor_bytes; /* the largest tensor in host memory */
 };
 
-/* The ways in which a worker can save device memory. */
-struct gm_task_room {
-    bool recomputes; /* The worker can recompute activations (GM_FEATURE_RECOMPUTE). */
-    uint64_t host_bytes;
-};
-
 static inline uint64_t gm_task_outputs_bytes(const struct gm_program *program)
 {
     return gm_program_outputs_bytes(program, 0, program->output_count);
@@ -43,6 +37,6 @@ enum gm_status gm_task_memory_estimate_least(const struct gm_program *program,
 /* Raises each figure in `memory` so that it also suffices for the task that `other` describes. */
 void gm_task_memory_join(struct gm_task_memory *memory, const struct gm_task_memory *other);
 
-uint64_t gm_task_memory_needed(const struct gm_task_memory *memory, struct gm_task_room room);
+uint64_t gm_task_memory_needed(const struct gm_task_memory *memory, uint64_t host_bytes);
 
 #endif

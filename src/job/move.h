@@ -36,8 +36,8 @@ struct gm_move {
 };
 
 /* gm_move_takes_pending says whether a job's unfinished evaluations migrate with it. An evaluation
-   of a single task stays behind, because it rarely lags and its job must be able to move to an
-   older broker. DiLoCo has none, since each round waits for its evaluation. */
+   of a single task stays behind, because it rarely lags. DiLoCo has none, since each round waits
+   for its evaluation. */
 struct gm_recipe;
 bool gm_move_takes_pending(const struct gm_recipe *recipe);
 

@@ -17,12 +17,6 @@ void gm_recipe_fini(struct gm_recipe *recipe)
     *recipe = (struct gm_recipe){0};
 }
 
-bool gm_recipe_needs_version_3(const struct gm_recipe *recipe)
-{
-    return gm_evaluation_task_count(recipe) > 1 || recipe->class_count > 0 ||
-           recipe->tariff != GM_TARIFF_LIMIT;
-}
-
 void gm_recipe_blobs(const struct gm_recipe *recipe,
                      void (*visit)(void *ctx, const struct gm_hash *name), void *ctx)
 {

@@ -153,9 +153,6 @@ static inline bool gm_recipe_has_data(const struct gm_recipe *recipe)
     return recipe->site_count == 0 && recipe->fed == GM_FED_NOTHING;
 }
 
-/* Whether only peers that know version 3 of the job file can read it. */
-bool gm_recipe_needs_version_3(const struct gm_recipe *recipe);
-
 /* Every blob that the recipe names, repeats included. */
 void gm_recipe_blobs(const struct gm_recipe *recipe,
                      void (*visit)(void *ctx, const struct gm_hash *name), void *ctx);

@@ -1,3 +1,3 @@
 gm_library(NAME gm_message FOLDER message
-  SOURCES assurance.c fields.c message.c reasons.c
+  SOURCES assurance.c fields.c message.c protocol.c
   DEPENDS gm_base gm_trust)

@@ -30,14 +30,8 @@ static void unconfirmed_steps_describe(const struct gm_assurance *known, char *o
 {
     if (known->single == 0)
         return;
-    if (known->single == UINT64_MAX)
-        gm_text_append(
-            out, GM_ASSURANCE_CHARS,
-            "The broker is too old to say how many %ss only one untrusted key computed.\n",
-            step_or_round_word(known));
-    else
-        step_count_sentence_add(known, "Only one untrusted key vouches for", known->single,
-                                known->rounds ? ", in at least one replica" : "", out);
+    step_count_sentence_add(known, "Only one untrusted key vouches for", known->single,
+                            known->rounds ? ", in at least one replica" : "", out);
     if (known->fed)
         gm_text_append(out, GM_ASSURANCE_CHARS,
                        "The tokens of those steps were not checked: only a second key finds tokens "
@@ -86,13 +80,10 @@ void gm_unreached_text_append(const struct gm_unreached *unreached,
     if (!unreached->known)
         return;
     const bool seen = unreached->ppm >= GM_UNREACHED_RESOLUTION_PPM;
-    gm_text_append(out, GM_ASSURANCE_CHARS, "%s %.1f %% of the work is beyond the reach of audits",
+    gm_text_append(out, GM_ASSURANCE_CHARS,
+                   "%s %.1f %% of the work is beyond the reach of audits.\n",
                    seen ? "About" : "Less than",
                    ppm_to_percent(seen ? unreached->ppm : GM_UNREACHED_RESOLUTION_PPM));
-    if (unreached->older_ppm >= unreached->ppm + GM_UNREACHED_RESOLUTION_PPM)
-        gm_text_append(out, GM_ASSURANCE_CHARS, ", or %.1f %% on older workers",
-                       ppm_to_percent(unreached->older_ppm));
-    gm_text_append(out, GM_ASSURANCE_CHARS, ".\n");
     if (unreached->replay_ppm > 0)
         gm_text_append(out, GM_ASSURANCE_CHARS,
                        "To make up for that, %.1f %% of the results are drawn for a replay.\n"

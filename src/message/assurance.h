@@ -19,8 +19,7 @@ struct gm_assurance {
     uint64_t confirmed; /* Two different workers' keys signed each result of this many steps. */
     /* An earlier release counted this many steps as checked, without recording by whom. */
     uint64_t unrecorded;
-    /* In this many steps, some result rests on a single untrusted worker. UINT64_MAX means
-       unknown. */
+    /* In this many steps, some result rests on a single untrusted worker. */
     uint64_t single;
     uint64_t moved; /* This many of the `single` steps migrated from another broker. */
     /* A worker that is not banned recomputed this many steps in a second run of their segment. */

@@ -35,7 +35,6 @@ struct gm_msg_supply_ask {
 enum gm_supply_column {
     GM_SUPPLY_OWNER, /* All devices of one worker key have the same number here. */
     GM_SUPPLY_TRUSTED,
-    GM_SUPPLY_FEATURES,
     /* The low bits are the supported profiles. The bits from GM_SUPPLY_NATIVE_SHIFT up hold 1 +
        HELLO's `native`, or 0 if that is not stated. */
     GM_SUPPLY_PROFILES,
@@ -91,8 +90,7 @@ struct gm_msg_budget {
 };
 enum { GM_RECHECK_PAY = 1, GM_RECHECK_KEEP = 2 };
 #define GM_AS_IT_IS UINT64_MAX
-/* This `price_max` means the highest price that the budget can sustain. An older broker reads it as
-   a limit that is never reached. */
+/* This `price_max` means the highest price that the budget can sustain. */
 #define GM_PRICE_LASTS (UINT64_MAX - 1)
 struct gm_msg_account_ask {
     /* All zeros name the sender's own account. Only the broker's own key may ask about other

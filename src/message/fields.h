@@ -22,10 +22,6 @@ struct gm_field {
     size_t offset; /* in struct gm_message */
     uint64_t max;
     size_t unit;
-    uint64_t since; /* enum gm_feature that it came with; 0: the first release */
-    /* Of a number whose `max` a later feature raised: a peer without it is told 0 in place of one
-       above `max_before`. */
-    uint64_t raised_by, max_before;
 };
 
 /* The table of a message, closed by GM_FIELD_END; NULL for a number that is no message. */

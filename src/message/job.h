@@ -51,11 +51,16 @@ enum gm_second_choice {
 
 /* The share of a job's work that is too expensive for audits (proof/audit/audit_reach.h). */
 struct gm_unreached {
-    uint64_t known; /* This is 0 if the job is not audited, or if an older release ran it. */
-    uint64_t ppm, older_ppm;
+    uint64_t known; /* This is 0 if the job is not audited. */
+    uint64_t ppm;
     /* This share of the results is replayed to cover the work that audits cannot check. */
     uint64_t replay_ppm;
 };
+/* Returns the bit set that holds only this reason, or the empty set for GM_REASON_NONE. */
+static inline uint64_t gm_reason_bit(enum gm_reason reason)
+{
+    return reason == GM_REASON_NONE ? 0 : UINT64_C(1) << reason;
+}
 struct gm_msg_job_info {
     uint8_t job[GM_ID_BYTES];
     struct gm_bytes name;
@@ -92,7 +97,7 @@ struct gm_msg_job_info {
     uint64_t fed; /* enum gm_fed */
     /* This text says why `step` may be lower than it once was, and may be empty. */
     struct gm_bytes setback;
-    uint64_t reasons; /* a set of enum gm_reason; read it with message/reasons.h */
+    uint64_t reasons; /* a set of enum gm_reason, made with gm_reason_bit */
     /* The weights depend on this many steps that only one untrusted worker computed. */
     uint64_t single_steps;
     /* This many of `single_steps` migrated from another broker, where anybody may have computed
@@ -226,7 +231,6 @@ struct gm_msg_offer {
     uint64_t accepted, dropped;
     struct gm_bytes sites; /* This describes the worker's private datasets, as in HELLO. */
     uint64_t native;       /* This is the profile of the device's tensor cores, as in HELLO. */
-    uint64_t recomputes;   /* This is 1 if the worker supports GM_FEATURE_RECOMPUTE. */
     /* The device may also use this much host memory, as in LEASE_ASK. */
     uint64_t host_memory_bytes;
     struct gm_bytes member; /* This is the member name of the worker's key, and may be empty. */

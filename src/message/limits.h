@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 
 enum {
-    /* This limits messages on the control port for peers without GM_FEATURE_LONG. */
+    /* This limits lists and texts in control messages, but not tasks and their roots. */
     GM_WIRE_CONTROL_BYTES_MAX = 64 << 10,
     GM_WIRE_PIECE_BYTES = 1 << 20, /* a piece is a 1 MiB subtree of the blob's BLAKE3 tree */
     /* A batch of small blobs, or one piece, takes at most this much with its size prefixes. */
@@ -36,8 +36,7 @@ enum {
     /* This is the set of all profiles that devices offer, in which bit p stands for enum gm_profile
        p. */
     GM_PROFILES_ALL = 3,
-    GM_NATIVE_MAX = 5,   /* This is the highest number of a tensor-core profile. */
-    GM_NATIVE_1_MAX = 3, /* This is the highest for peers without GM_FEATURE_TENSOR_2. */
+    GM_NATIVE_MAX = 5, /* This is the highest number of a tensor-core profile. */
 };
 
 #endif

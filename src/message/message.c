@@ -42,16 +42,11 @@ bool gm_job_matches(struct gm_bytes text, const uint8_t id[static GM_ID_BYTES], 
            memcmp(text.data, hex, size) == 0;
 }
 
-static bool field_known(const struct gm_field *field, uint64_t features)
-{
-    return (field->since & ~features) == 0;
-}
-
-static size_t field_count(const struct gm_field *fields, uint64_t features)
+static size_t field_count(const struct gm_field *fields)
 {
     size_t count = 0;
-    for (; fields->kind != GM_FIELD_END; fields++)
-        count += field_known(fields, features);
+    while (fields[count].kind != GM_FIELD_END)
+        count++;
     return count;
 }
 
@@ -70,8 +65,7 @@ static void text_put(struct gm_buf *out, struct gm_bytes text)
     gm_cbor_put_text(out, copy);
 }
 
-static enum gm_status field_put(struct gm_buf *out, const struct gm_field *field, const void *at,
-                                uint64_t features)
+static enum gm_status field_put(struct gm_buf *out, const struct gm_field *field, const void *at)
 {
     struct gm_bytes bytes;
     uint64_t number;
@@ -80,8 +74,6 @@ static enum gm_status field_put(struct gm_buf *out, const struct gm_field *field
         memcpy(&number, at, sizeof number);
         if (number > field->max)
             return GM_LIMIT;
-        if ((field->raised_by & ~features) != 0 && number > field->max_before)
-            number = 0;
         gm_cbor_put_u64(out, number);
         return GM_OK;
     case GM_FIELD_EXACT:
@@ -103,39 +95,17 @@ static enum gm_status field_put(struct gm_buf *out, const struct gm_field *field
     return GM_INTERNAL;
 }
 
-/* What a whole message came with; 0: the first release. */
-static uint64_t message_since(enum gm_message_type type)
-{
-    enum { MEMBERS_FIRST = 84, QUOTES_FIRST = 100, FLEET_FIRST = 110 }; /* in message.def */
-    if (type == GM_MESSAGE_PRESENCE)
-        return GM_FEATURE_PRESENCE;
-    if ((int)type >= FLEET_FIRST)
-        return GM_FEATURE_FLEET;
-    if ((int)type >= MEMBERS_FIRST)
-        return (int)type >= QUOTES_FIRST ? GM_FEATURE_QUOTES : GM_FEATURE_MEMBERS;
-    if (type >= GM_MESSAGE_TERMS_ASK && type <= GM_MESSAGE_ASSENT)
-        return GM_FEATURE_CREDITS;
-    if (type == GM_MESSAGE_REQUEST_ASK)
-        return GM_FEATURE_REQUESTS;
-    return type >= GM_MESSAGE_PAYOUT && type <= GM_MESSAGE_BOND ? GM_FEATURE_PAYOUT : 0;
-}
-
-enum gm_status gm_message_encode(const struct gm_message *message, uint64_t features,
-                                 struct gm_buf *out)
+enum gm_status gm_message_encode(const struct gm_message *message, struct gm_buf *out)
 {
     const struct gm_field *fields = gm_message_fields(message->type);
     if (fields == NULL)
         return GM_INTERNAL;
-    if ((message_since(message->type) & ~features) != 0)
-        return GM_UNSUPPORTED;
-    gm_cbor_put_map(out, field_count(fields, features) + 1);
+    gm_cbor_put_map(out, field_count(fields) + 1);
     gm_cbor_put_u64(out, KEY_TYPE);
     gm_cbor_put_u64(out, message->type);
     for (size_t i = 0; fields[i].kind != GM_FIELD_END; i++) {
-        if (!field_known(&fields[i], features))
-            continue;
         gm_cbor_put_u64(out, i + 1);
-        GM_TRY(field_put(out, &fields[i], (const char *)message + fields[i].offset, features));
+        GM_TRY(field_put(out, &fields[i], (const char *)message + fields[i].offset));
     }
     return out->status;
 }
@@ -188,15 +158,9 @@ enum gm_status gm_message_decode(struct gm_bytes bytes, struct gm_message *out,
         return gm_error_set(err, GM_INVALID, "message: unknown type %llu",
                             (unsigned long long)type);
     out->type = (enum gm_message_type)type;
-    bool there = true; /* neighbours that came with one feature are there together, or none is */
     for (size_t i = 0; fields[i].kind != GM_FIELD_END; i++) {
-        const bool follows = i > 0 && fields[i].since == fields[i - 1].since;
-        if (fields[i].since != 0 && !follows)
-            there = gm_cbor_map_try_key(&reader, (int64_t)i + 1);
-        else if (fields[i].since == 0 || there)
-            GM_TRY(gm_cbor_map_key(&reader, (int64_t)i + 1, fields[i].name));
-        if (fields[i].since == 0 || there)
-            GM_TRY(field_read(&reader, &fields[i], (char *)out + fields[i].offset));
+        GM_TRY(gm_cbor_map_key(&reader, (int64_t)i + 1, fields[i].name));
+        GM_TRY(field_read(&reader, &fields[i], (char *)out + fields[i].offset));
     }
     GM_TRY(gm_cbor_end(&reader));
     return gm_cbor_read_done(&reader);

@@ -9,7 +9,6 @@
 #include "message/billing.h"
 #include "message/blob.h"
 #include "message/earnings.h"
-#include "message/features.h"
 #include "message/job.h"
 #include "message/member.h"
 #include "message/share.h"
@@ -25,15 +24,20 @@ struct gm_msg_error {
     uint64_t status; /* enum gm_status */
     struct gm_bytes text;
     uint64_t retry_ms; /* 0: do not try again */
-    uint64_t reason;   /* enum gm_reason; read it with message/reasons.h */
+    uint64_t reason;   /* enum gm_reason */
 };
 struct gm_msg_ok {
     char unused;
 };
-struct gm_msg_features {
-    uint64_t known; /* a set of enum gm_feature; those that we do not know count for nothing */
-    struct gm_bytes brokers;             /* addresses with commas between them, from a broker */
-    uint64_t partition, partition_count; /* of a broker: which is its own, of how many */
+struct gm_msg_unnumbered {
+    uint64_t echo;
+};
+struct gm_msg_protocol {
+    uint64_t number;
+};
+struct gm_msg_welcome {
+    struct gm_bytes brokers;             /* addresses with commas between them */
+    uint64_t partition, partition_count; /* which is the broker's own, of how many */
 };
 
 struct gm_message {
@@ -50,12 +54,9 @@ const char *gm_message_name(uint64_t type); /* "lease_ask"; "?" for none */
    file's name may hold it. A view. */
 struct gm_bytes gm_message_text(const char *text);
 
-/* Appends the message's bytes, with the fields that a peer of these features knows. GM_UNSUPPORTED:
-   it does not know the message. */
-enum gm_status gm_message_encode(const struct gm_message *message, uint64_t features,
-                                 struct gm_buf *out) GM_MUST_USE;
-/* Strict; every length is checked against the field's bound. Fields that came with a feature may be
-   absent, and are zero then. */
+/* Appends the message's bytes. */
+enum gm_status gm_message_encode(const struct gm_message *message, struct gm_buf *out) GM_MUST_USE;
+/* Strict; every length is checked against the field's bound. */
 enum gm_status gm_message_decode(struct gm_bytes bytes, struct gm_message *out,
                                  struct gm_error *err) GM_MUST_USE;
 

@@ -6,6 +6,7 @@
 #include "base/os/machine.h"
 #include "base/text.h"
 #include "call/version.h"
+#include "message/protocol.h"
 #include "pool/host.h"
 
 enum {
@@ -288,21 +289,26 @@ void gm_host_build_advice_append(const struct gm_host *host, char *text, size_t 
         gm_text_append(text, size_bytes, " %s %u", facts->capabilities, (unsigned)facts->driver);
 }
 
-static void commit_reply_parse(void *out, const char *name, const char *value)
+struct program {
+    char commit[GM_HOST_WORD_CHARS]; /* It is empty if the program is missing or does not run. */
+    uint64_t protocol;
+};
+
+static void program_reply_parse(void *ctx, const char *name, const char *value)
 {
+    struct program *out = ctx;
     if (strcmp(name, "commit") == 0)
-        gm_host_text_sanitize(out, GM_HOST_WORD_CHARS, value);
+        gm_host_text_sanitize(out->commit, sizeof out->commit, value);
+    if (strcmp(name, "protocol") == 0)
+        out->protocol = gm_u64_max(number_read(value, UINT32_MAX), GM_PROTOCOL_UNNUMBERED);
 }
 
-/* Asks which commit a gradmill on the host was built from. `commit` is empty if that program is
-   missing or does not run. */
-static enum gm_status remote_commit_ask(struct gm_host *host, const char *program,
-                                        char commit[static GM_HOST_WORD_CHARS],
-                                        struct gm_error *err)
+static enum gm_status program_ask(struct gm_host *host, const char *program, struct program *out,
+                                  struct gm_error *err)
 {
     char words[WORDS_CHARS];
-    struct gm_remote_reader reader = {.take = commit_reply_parse, .ctx = commit};
-    commit[0] = '\0';
+    struct gm_remote_reader reader = {.take = program_reply_parse, .ctx = out};
+    *out = (struct program){.commit = ""};
     (void)snprintf(words, sizeof words, "has %s", program);
     return gm_remote_run(&host->remote, words, NO_INPUT, &reader, err);
 }
@@ -355,8 +361,9 @@ static enum gm_status program_upload(struct gm_host *host, struct gm_error *err)
     const struct gm_portable *portable = &host->hosts->portable;
     struct gm_remote_reader reader = {.take = NULL};
     char words[WORDS_CHARS], text[GM_HOST_WORD_CHARS];
-    GM_TRY(remote_commit_ask(host, portable->name, text, err));
-    if (text[0] != '\0')
+    struct program there;
+    GM_TRY(program_ask(host, portable->name, &there, err));
+    if (there.commit[0] != '\0')
         return GM_OK;
     gm_host_log(host, GM_LOG_INFO, "uploading this version of gradmill, once (%s)",
                 gm_host_upload_time(portable->size_bytes, text));
@@ -372,11 +379,12 @@ static enum gm_status program_upload(struct gm_host *host, struct gm_error *err)
                                     : status;
 }
 
-/* The host's own gradmill is used if it is from this commit, or if none can be uploaded. */
+/* The host's own gradmill is used if it is from this commit, or if none can be uploaded and it
+ * speaks this protocol. */
 enum gm_status gm_host_program_ensure(struct gm_host *host, struct gm_error *err)
 {
     const bool is_first = atomic_load(&host->phase) == GM_HOST_CHECKING;
-    char commit[GM_HOST_WORD_CHARS];
+    struct program own;
     if (is_first) {
         host->facts = (struct gm_host_facts){.has_gpu = false};
         GM_TRY(env_variables_fetch(host, err));
@@ -384,15 +392,19 @@ enum gm_status gm_host_program_ensure(struct gm_host *host, struct gm_error *err
         GM_TRY(login_node_refuse(host, err));
         GM_TRY(gm_host_disks_check(host, &host->hosts->config.need, err));
     }
-    GM_TRY(remote_commit_ask(host, "own", commit, err));
-    const bool is_same = strcmp(commit, gm_commit) == 0 && strcmp(commit, "unknown") != 0;
+    GM_TRY(program_ask(host, "own", &own, err));
+    const bool is_same = strcmp(own.commit, gm_commit) == 0 && strcmp(own.commit, "unknown") != 0;
     const enum gm_status status = upload_check(host, err);
-    if (is_first)
-        host->devices.is_current = is_same || status == GM_OK;
-    if (is_same || (status != GM_OK && commit[0] != '\0')) {
+    if (is_same || (status != GM_OK && own.commit[0] != '\0')) {
+        if (own.protocol != gm_protocol)
+            return gm_error_set(err, GM_OUTDATED,
+                                "its gradmill speaks protocol %llu, yours speaks %u, and none can "
+                                "be uploaded: upgrade %s",
+                                (unsigned long long)own.protocol, (unsigned)gm_protocol,
+                                own.protocol < gm_protocol ? "gradmill there" : "your gradmill");
         if (!is_same && is_first)
             gm_host_log(host, GM_LOG_WARN, "its own gradmill is used, which is another build (%s)",
-                        commit);
+                        own.commit);
         memcpy(host->program, "own", sizeof "own");
         return GM_OK;
     }

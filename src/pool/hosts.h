@@ -53,7 +53,6 @@ struct gm_host_devices {
     uint32_t gpu_count; /* If this is 0, the other fields describe the host's CPU. */
     uint64_t memory_bytes, host_memory_bytes;
     enum gm_profile native; /* This is the profile of the device's tensor cores, as in gm_device. */
-    bool is_current;        /* The host's gradmill is built from the same commit as this one. */
 };
 
 /* Returns the pinned host memory for each GPU. A worker pins up to half of the RAM, for all of its

@@ -281,9 +281,8 @@ const struct gm_job_needs *gm_run_needs_largest(const struct gm_run_needs *run)
 bool gm_job_needs_fit_devices(const struct gm_job_needs *needs,
                               const struct gm_host_devices *devices)
 {
-    const struct gm_fit_offer offer = {
-        .memory_bytes = devices->memory_bytes,
-        .room = {.recomputes = true, .host_bytes = gm_host_pinned_bytes(devices)}};
+    const struct gm_fit_offer offer = {.memory_bytes = devices->memory_bytes,
+                                       .host_bytes = gm_host_pinned_bytes(devices)};
     return gm_fit_offer_can_run_task(&needs->sizes, GM_TASK_GRADIENT, &offer);
 }
 

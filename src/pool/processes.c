@@ -160,7 +160,7 @@ static enum gm_status broker_start(struct gm_pool_processes *p, struct gm_error 
     const struct gm_pool *pool = p->pool;
     char key[GM_PATH_MAX], token[GM_PATH_MAX], log[GM_PATH_MAX], http[GM_ADDRESS_CHARS];
     char ledger[GM_PATH_MAX];
-    struct command command = {{"broker", "--closed", "--one-port", "--json"}, 4};
+    struct command command = {{"broker", "--closed", "--json"}, 3};
     option_add(&command, "--dir", pool->folder);
     option_add(&command, "--key", gm_pool_key_path(pool, "broker.key", key));
     option_add(&command, "--house", pool->trusted_key);

@@ -18,11 +18,10 @@ const size_t gm_fit_row_count = sizeof gm_fit_rows / sizeof *gm_fit_rows;
 struct gm_fit gm_fitting_models_find(enum gm_lora_kind kind, uint64_t memory_bytes,
                                      uint64_t host_bytes)
 {
-    const struct gm_task_room room = {.recomputes = true, .host_bytes = host_bytes};
     struct gm_fit fit = {.largest = GM_SHAPE_COUNT};
     for (size_t i = 0; i < gm_fit_row_count; i++) {
         const struct gm_fit_row *row = &gm_fit_rows[i];
-        if (row->kind != kind || gm_task_memory_needed(&row->memory, room) > memory_bytes)
+        if (row->kind != kind || gm_task_memory_needed(&row->memory, host_bytes) > memory_bytes)
             continue;
         fit.contexts[row->shape] = row->context;
         fit.largest = row->shape;

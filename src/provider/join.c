@@ -45,8 +45,11 @@ enum gm_status gm_join_redeem(const char *invitation, struct gm_market *market,
     market->transfer.patience_ms = UINT64_MAX;
     market->transfer.stop = &lending->ending;
     gm_lending_waiting_client_set(lending, market->client);
-    const enum gm_status status =
-        gm_market_invitation_redeem(market, invitation, NULL, &member, err);
+    enum gm_status status;
+    uint32_t retries = 0;
+    do
+        status = gm_market_invitation_redeem(market, invitation, NULL, &member, err);
+    while (gm_market_upgrade_await(market, status, &retries, err));
     gm_lending_waiting_client_set(lending, NULL);
     return atomic_load(&lending->ending) ? GM_CANCELLED : status;
 }

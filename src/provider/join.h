@@ -18,8 +18,9 @@
    worker's --dir. */
 enum gm_status gm_join_settings_read(const struct gm_args *args, struct gm_market_settings *out,
                                      struct gm_error *err) GM_MUST_USE;
-/* Redeems an invitation, and waits for as long as the broker is unreachable. Returns GM_CANCELLED
-   if the worker is told to exit first, after which `market` cannot be used. */
+/* Redeems an invitation, and waits for as long as the broker is unreachable or speaks another
+   protocol. Returns GM_CANCELLED if the worker is told to exit first, after which `market` cannot
+   be used. */
 enum gm_status gm_join_redeem(const char *invitation, struct gm_market *market,
                               struct gm_lending *lending, struct gm_error *err) GM_MUST_USE;
 

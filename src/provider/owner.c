@@ -187,7 +187,15 @@ json_t *gm_owner_status_json(struct gm_owner *owner, bool fresh)
         (json_int_t)sum.operations, "credits", total != NULL ? total : "0", "slots",
         gm_owner_slots_view(owner, &order, currency), "traffic", traffic_view(owner->lending),
         "earnings", earnings, "trouble", problem_text_json(owner->lending));
-    (void)json_object_set_new(view, "warnings", warnings_view(owner, false));
+    json_t *warnings = warnings_view(owner, false);
+    /* Each device names the trouble with the broker, but an invitation is redeemed before they
+     * open. */
+    (void)pthread_mutex_lock(&owner->lock);
+    if (json_array_size(json_object_get(view, "slots")) == 0 && owner->unreachable[0] != '\0')
+        (void)json_array_append_new(warnings,
+                                    gm_json_text(owner->unreachable, strlen(owner->unreachable)));
+    (void)pthread_mutex_unlock(&owner->lock);
+    (void)json_object_set_new(view, "warnings", warnings);
     paused_until_fields_add(owner->lending->keeper, view);
     gm_tally_totals_json_add(&owner->tally, view);
     return view;

@@ -168,7 +168,7 @@ static enum gm_status devices_price(struct gm_call *call, const struct gm_prospe
     json_t *result = json_pack(
         "{s:o, s:o, s:I, s:o?, s:o}", "currency", gm_text_json(prospect->currency), "price",
         gm_credits_json(prospect->price), "fee_ppm", (json_int_t)prospect->fee_ppm, "market",
-        prospect->has_load ? load_json(&prospect->load) : NULL, "devices", list);
+        load_json(&prospect->load), "devices", list);
     GM_TRY(gm_call_result(call, result, err));
     for (uint32_t i = 0; i < devices->count; i++) {
         struct gm_fine_tuning tuning;

@@ -65,7 +65,7 @@ uint64_t gm_audit_shard_samples(const struct gm_recipe *recipe, uint64_t samples
 }
 
 struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uint64_t samples,
-                                             bool sum, bool of_outputs, bool bounded)
+                                             bool sum, bool of_outputs)
 {
     /* A segment's audit takes half the samples of a shard's, since each tile stops the device for a
        long time, and one is enough to make skipping work unprofitable. */
@@ -75,7 +75,7 @@ struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uin
                                                      : GM_CHALLENGE_BY_TRAIL;
     return (struct gm_challenge_token){.kind = GM_CHALLENGE_TILES,
                                        .samples = sum ? SUM_SAMPLES_TIMES * tiles : tiles,
-                                       .draw = gm_challenge_draw_make(draw, bounded)};
+                                       .draw = gm_challenge_draw_make(draw, true)};
 }
 
 /* Only a fed job's evaluation program is examined, since it generates rollouts. In other jobs, an
@@ -87,14 +87,13 @@ enum gm_status gm_audit_job_unreached(const struct gm_recipe *recipe,
     enum { PAID = 3 };
     const struct gm_program *const paid[PAID] = {programs->gradient, programs->second,
                                                  recipe->fed ? programs->evaluate : NULL};
-    *out = (struct gm_audit_unreached){0, 0};
+    *out = (struct gm_audit_unreached){0};
     for (size_t i = 0; i < PAID; i++) {
         struct gm_audit_unreached own;
         if (paid[i] == NULL)
             continue;
         GM_TRY(gm_audit_unreached_share_estimate(paid[i], &own, err));
         out->ppm = (uint32_t)gm_u64_max(out->ppm, own.ppm);
-        out->older_ppm = (uint32_t)gm_u64_max(out->older_ppm, own.older_ppm);
     }
     return GM_OK;
 }

@@ -38,7 +38,7 @@ uint64_t gm_audit_shard_samples(const struct gm_recipe *recipe, uint64_t samples
 /* Returns the challenge for one task of an audited step. `sum` is true for any task but a gradient
    or an evaluation. The caller adds the nonce. */
 struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uint64_t samples,
-                                             bool sum, bool of_outputs, bool bounded);
+                                             bool sum, bool of_outputs);
 
 /* ---- work that audits cannot reach ---- */
 

@@ -4,7 +4,6 @@
 
 #include "base/mem.h"
 #include "job/best.h"
-#include "message/features.h"
 #include "rules/length.h"
 
 enum {
@@ -23,34 +22,12 @@ enum {
     HANDOVER_MS = 2000, /* about what it costs to move work to another device */
 };
 
-uint64_t gm_fit_recipe_features(const struct gm_recipe *recipe)
-{
-    return (gm_recipe_saves(recipe) ? GM_FEATURE_BEST : 0) |
-           (gm_recipe_needs_version_3(recipe) ? GM_FEATURE_VERSION_3 : 0);
-}
-
 /* ---- shards ---- */
-
-uint64_t gm_fit_features(const struct gm_program *program)
-{
-    uint64_t features = program->profile != GM_PROFILE_EXACT ? GM_FEATURE_TENSOR : 0;
-    if (program->profile >= GM_PROFILE_TENSOR25)
-        features |= GM_FEATURE_TENSOR_2;
-    if (program->profile == GM_PROFILE_INT8)
-        features |= GM_FEATURE_INT8;
-    for (uint32_t i = 0; i < program->input_count; i++) {
-        if (program->inputs[i].frozen || gm_dtype_is_half(program->inputs[i].desc.dtype))
-            features |= GM_FEATURE_FROZEN;
-        if (gm_dtype_is_quant(program->inputs[i].desc.dtype))
-            features |= GM_FEATURE_QUANT;
-    }
-    return features;
-}
 
 bool gm_fit_offer_can_run_task(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
                                const struct gm_fit_offer *offer)
 {
-    return gm_task_memory_needed(&sizes->memory[kind], offer->room) <= offer->memory_bytes;
+    return gm_task_memory_needed(&sizes->memory[kind], offer->host_bytes) <= offer->memory_bytes;
 }
 
 bool gm_fit_upload_is_too_long(double upload_ms, double compute_ms)
@@ -103,7 +80,7 @@ bool gm_fit_offer_can_run_segment(const struct gm_job_sizes *sizes,
 {
     /* If the frozen weights fit into host memory, a plan can leave them there. */
     const uint64_t frozen_bytes =
-        offer->room.host_bytes >= sizes->frozen_bytes ? 0 : sizes->frozen_bytes;
+        offer->host_bytes >= sizes->frozen_bytes ? 0 : sizes->frozen_bytes;
     if (offer->segment_bytes == 0 ||
         offer->segment_bytes <
             gm_fit_segment_host_bytes(sizes->state_bytes, sizes->weights_bytes) ||
@@ -114,7 +91,7 @@ bool gm_fit_offer_can_run_segment(const struct gm_job_sizes *sizes,
         return false;
     for (enum gm_task_kind kind = 0; kind <= GM_TASK_PACK; kind++) {
         if (gm_fit_segment_has_task_kind(sizes, kind) &&
-            gm_task_memory_needed(&sizes->memory[kind], offer->room) +
+            gm_task_memory_needed(&sizes->memory[kind], offer->host_bytes) +
                     resident_bytes(sizes, kind, frozen_bytes) >
                 offer->memory_bytes)
             return false;

@@ -1,4 +1,4 @@
-/* Decides whether a device has the features, the memory, the speed and the bandwidth for a job. */
+/* Decides whether a device has the memory, the speed and the bandwidth for a job. */
 #ifndef GM_RULES_FIT_H
 #define GM_RULES_FIT_H
 
@@ -16,17 +16,11 @@ enum {
 /* The memory and the speed that a device offers to the broker. */
 struct gm_fit_offer {
     uint64_t memory_bytes;
-    struct gm_task_room room;
+    uint64_t host_bytes;
     /* host memory for copies of the training state; 0 if the device takes no segments */
     uint64_t segment_bytes;
     double flops_per_s; /* 0 if the speed is unknown, which never counts as too slow */
 };
-
-/* Returns the feature bits (message/features.h) that a worker must support to run the program. */
-uint64_t gm_fit_features(const struct gm_program *program);
-/* Returns the feature bits that a worker needs to read the recipe, which only a segment's worker
-   does. */
-uint64_t gm_fit_recipe_features(const struct gm_recipe *recipe);
 
 /* ---- shards: single tasks that each compute a part of a batch ---- */
 

@@ -107,7 +107,7 @@ const char *gm_mode_reason(enum gm_mode mode)
             "segments need an exact profile, no private data and at most 1024 shards",
         [GM_MODE_SHARDS_FORCED] = "the operator has turned segments off",
         [GM_MODE_SHARDS_NO_DEVICE] =
-            "no connected worker can run its segments (too old, too small or too slow)",
+            "no connected worker can run its segments (too small or too slow)",
         [GM_MODE_SHARDS_FAST_ENOUGH] =
             "segments would not save both 30 s and half of the remaining time",
         [GM_MODE_SHARDS_DIVERGING] = "a trusted worker is to confirm that this step diverges",

@@ -120,8 +120,7 @@ static enum gm_status reply_send(struct gm_sim_broker *at, const struct gm_broke
     if (sim->now_ms < at->online_ms || gm_simulate_random_chance(sim, sim->options.loss_ppm))
         return GM_OK;
     gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
-    const enum gm_status status =
-        gm_message_encode(&reply->message, sim->machines[waiter->hand / 2].features, &bytes);
+    const enum gm_status status = gm_message_encode(&reply->message, &bytes);
     if (status != GM_OK) {
         gm_buf_fini(&bytes);
         return status;
@@ -302,10 +301,8 @@ enum gm_status gm_simulate_broker_receive(const struct gm_simulate_event *moment
 {
     struct gm_message message;
     const struct gm_machine *machine = &moment->at->sim->machines[moment->hand / 2];
-    struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
-                                    .peer = machine->key.public_key,
-                                    .features = machine->features,
-                                    .message = &message};
+    struct gm_broker_event event = {
+        .kind = GM_BROKER_REQUEST, .peer = machine->key.public_key, .message = &message};
     GM_TRY(gm_message_decode((struct gm_bytes){moment->bytes, moment->size_bytes}, &message, err));
     GM_TRY(waiter_add(moment->at->sim, moment, &event.handle));
     return gm_simulate_broker_event_handle(moment->at, &event, err);

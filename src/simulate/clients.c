@@ -9,7 +9,6 @@ static enum gm_status event_send(struct gm_sim_broker *at, struct gm_broker_even
 {
     const uint32_t life = at->life;
     event.handle = GM_SIM_CLIENT_HANDLE;
-    event.features = GM_FEATURES_ALL;
     *reply = NULL;
     GM_TRY(gm_simulate_broker_event_handle(at, &event, err));
     for (size_t i = 0; life == at->life && i < at->decided.reply_count; i++) {

@@ -30,7 +30,6 @@ static void machine_make(struct gm_market_sim *sim, struct gm_machine *machine, 
     machine->trusted = key < options->house_count;
     machine->liar = !machine->trusted && gm_simulate_random_chance(sim, options->liar_ppm);
     machine->forged_ppm = options->forged_ppm;
-    machine->features = GM_FEATURES_ALL;
     machine->profiles = GM_PROFILES_ALL;
     machine->segment_bytes = options->segment_bytes;
     machine->flops_per_s = machine->claimed_flops_per_s =
@@ -366,7 +365,6 @@ static struct gm_estimate_device device_describe(const struct gm_market_sim *sim
         .owner = index - machine->slot,
         .group_devices = sim->options.groups ? sim->options.slot_count : 1,
         .trusted = machine->trusted,
-        .features = machine->features,
         .profiles = GM_PROFILES_ALL,
         .memory_bytes =
             machine->trusted ? sim->options.trusted_memory_bytes : sim->options.memory_bytes,
@@ -390,8 +388,7 @@ enum gm_status gm_simulate_market(const struct gm_simulate_options *options,
                                        .audit_full_every = config.audit_full_every,
                                        .replica_ppm = config.replica_ppm_min,
                                        .segments = options->segments,
-                                       .segment_ms = options->segment_ms,
-                                       .features = GM_FEATURES_ALL};
+                                       .segment_ms = options->segment_ms};
     for (size_t i = 0; status == GM_OK && i < sim.machine_count && i < GM_SUPPLY_ROWS; i++)
         out->devices[out->device_count++] = device_describe(&sim, i);
     gm_simulate_fini(&sim);

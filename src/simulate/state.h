@@ -191,7 +191,7 @@ struct gm_machine {
     uint32_t forged_ppm;
     bool colludes;       /* All colluding cheaters forge the same steps in the same way. */
     bool shuns_disputes; /* The worker refuses every rerun for a dispute. */
-    uint64_t features, profiles, segment_bytes;
+    uint64_t profiles, segment_bytes;
     uint64_t claimed_flops_per_s;
     uint64_t honest_flops; /* total work of the tasks and steps computed without cheating */
     struct gm_sim_round round;

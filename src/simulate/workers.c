@@ -146,7 +146,7 @@ static enum gm_status request_post(struct gm_market_sim *sim, const struct gm_me
         if (gm_simulate_random_chance(sim, sim->options.loss_ppm))
             continue;
         gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
-        GM_TRY(gm_message_encode(message, machine->features, &bytes));
+        GM_TRY(gm_message_encode(message, &bytes));
         moment.bytes = bytes.data;
         moment.size_bytes = bytes.size_bytes;
         const uint64_t way_ms = gm_simulate_random_draw(sim) % (i == 0 ? WAY_MS : DUPLICATE_WAY_MS);

@@ -56,7 +56,8 @@ bool gm_sweep_failure_is_job_specific(enum gm_status status, const struct gm_err
     const bool own = status == GM_INVALID || status == GM_UNSUPPORTED || status == GM_LIMIT ||
                      status == GM_NOT_FOUND || status == GM_REFUSED || status == GM_NO_MEMORY ||
                      status == GM_UNTRUSTED;
-    return own && (why->reason == GM_REASON_NONE || why->reason == GM_REASON_JOB_LOST);
+    return own && (why->reason == GM_REASON_NONE || why->reason == GM_REASON_NO_JOB ||
+                   why->reason == GM_REASON_JOB_LOST);
 }
 
 json_t *gm_sweep_progress_json(json_t *jobs, size_t ended, uint64_t step, uint64_t step_count,

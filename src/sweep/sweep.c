@@ -220,8 +220,7 @@ static enum gm_status fed_job_run(struct job *job, const struct gm_composed *com
 static uint64_t priority_of(const struct job *job)
 {
     const struct sweep *sweep = job->sweep;
-    if (gm_args_given(&sweep->buyer->call->args, "--priority") != NULL ||
-        (gm_client_features(sweep->buyer->market.client) & GM_FEATURE_MEMBERS) == 0)
+    if (gm_args_given(&sweep->buyer->call->args, "--priority") != NULL)
         return sweep->limits.budget.priority;
     return sweep->count - 1 - (size_t)(job - sweep->jobs);
 }

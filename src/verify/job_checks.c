@@ -81,7 +81,7 @@ static double detection_chance_percent(const struct gm_msg_job_audit *audit, dou
 static void forgery_chances_print(FILE *out, const struct gm_msg_job_audit *audit,
                                   const struct gm_job_view *view)
 {
-    const bool others = view->single_steps != 0 && view->single_steps != UINT64_MAX;
+    const bool others = view->single_steps != 0;
     if (audit->segment_replayed >= audit->segment_steps) {
         (void)fprintf(out,
                       "sabotage    all of these steps were replayed: a forged one is found, unless "
@@ -126,10 +126,7 @@ static void segments_print(FILE *out, const struct gm_job_view *view,
     if (audit->segment_steps < steps_done(view))
         (void)fprintf(out,
                       "            this leaves out the job's other steps: see \"keys\" above\n");
-    /* An older broker, whose `single_steps` is UINT64_MAX, does not report steps moved from another
-       broker. */
-    if (audit->segment_steps < steps_done(view) &&
-        (view->moved_steps > 0 || view->single_steps == UINT64_MAX))
+    if (audit->segment_steps < steps_done(view) && view->moved_steps > 0)
         (void)fprintf(
             out, "            steps that came with the state of a moved job are not covered\n");
     forgery_chances_print(out, audit, view);

@@ -143,9 +143,3 @@ enum gm_status gm_address_list_check(const char *list, struct gm_error *err)
     }
     return GM_OK;
 }
-
-bool gm_address_port_is_free(const char *address)
-{
-    uint32_t port;
-    return gm_address_port(address, &port, NULL) == GM_OK && port == 0;
-}

@@ -41,7 +41,5 @@ void gm_address_add(char *list, size_t size, const char *address);
 void gm_address_list_without(const char *list, const char *start, char *out, size_t size);
 /* GM_USAGE: one of them names no machine and port, or there are too many. */
 enum gm_status gm_address_list_check(const char *list, struct gm_error *err) GM_MUST_USE;
-/* Whether the address leaves the port to the system (port 0). */
-bool gm_address_port_is_free(const char *address);
 
 #endif

@@ -9,7 +9,7 @@
 
 #include "base/mem.h"
 #include "base/os/clock.h"
-#include "message/reasons.h"
+#include "message/protocol.h"
 #include "trust/noise/noise.h"
 #include "wire/address.h"
 #include "wire/frame.h"
@@ -32,7 +32,6 @@ struct session {
     uint64_t handshakes;     /* ended so far */
     struct gm_error failure; /* of the last one */
     uint64_t number;         /* 0: none */
-    uint64_t features;       /* that the broker knows, too */
     uint64_t send_counter;
     struct gm_noise_session noise;
     struct gm_noise_window window;
@@ -57,7 +56,6 @@ struct gm_client {
 /* What one request needs of the session, copied so that it may be replaced meanwhile. */
 struct ticket {
     uint64_t session;
-    uint64_t features;
     uint64_t counter;
     struct gm_noise_cipher send;
     struct gm_noise_cipher receive;
@@ -138,7 +136,7 @@ static enum gm_status request_seal(const struct ticket *ticket, const struct gm_
                                    struct gm_buf *frame)
 {
     (void)gm_buf_extend(frame, GM_FRAME_HEADER_BYTES);
-    GM_TRY(gm_message_encode(request, ticket->features, frame));
+    GM_TRY(gm_message_encode(request, frame));
     size_t plain_bytes = frame->size_bytes - GM_FRAME_HEADER_BYTES;
     (void)gm_buf_extend(frame, GM_NOISE_TAG_BYTES);
     if (frame->status != GM_OK)
@@ -175,8 +173,7 @@ static bool counter_take(struct gm_client *client, const struct ticket *ticket, 
 }
 
 static enum gm_status answer_open(struct gm_client *client, const struct ticket *ticket,
-                                  struct gm_buf *bytes, struct gm_message *message,
-                                  struct gm_error *err)
+                                  struct gm_buf *bytes, struct gm_bytes *out, struct gm_error *err)
 {
     struct gm_frame frame;
     if (gm_frame_decode(gm_buf_view(bytes), &frame) != GM_OK)
@@ -192,9 +189,19 @@ static enum gm_status answer_open(struct gm_client *client, const struct ticket 
         !counter_take(client, ticket, frame.counter))
         return gm_error_set(err, GM_PEER, "%s: an answer that was changed on its way",
                             client->address);
-    struct gm_bytes view = {plain, frame.payload.size_bytes - GM_NOISE_TAG_BYTES};
-    enum gm_status status = gm_message_decode(view, message, err);
-    return status == GM_OK ? GM_OK : gm_error_at(err, GM_PEER, "%s", client->address);
+    *out = (struct gm_bytes){plain, frame.payload.size_bytes - GM_NOISE_TAG_BYTES};
+    return GM_OK;
+}
+
+static enum gm_status broker_error_read(const struct gm_msg_error *error, struct gm_error *err)
+{
+    const enum gm_status status = error->status != GM_OK && error->status < INT32_MAX
+                                      ? (enum gm_status)error->status
+                                      : GM_PEER;
+    (void)gm_error_set(err, status, "the broker says: %.*s", (int)error->text.size_bytes,
+                       (const char *)error->text.data);
+    return gm_error_because(
+        err, error->reason < INT32_MAX ? (enum gm_reason)error->reason : GM_REASON_NONE, status);
 }
 
 /* ---- handshake ---- */
@@ -202,22 +209,18 @@ static enum gm_status answer_open(struct gm_client *client, const struct ticket 
 /* What a handshake gives. */
 struct made {
     uint64_t session;
-    uint64_t features;
     uint32_t partition, partition_count;
     struct gm_noise_session noise;
     struct gm_noise_window window;
 };
 
 /* All connections stay with the broker that has the session. */
-static void broker_follow(struct gm_client *client, uint64_t features)
+static void broker_follow(struct gm_client *client)
 {
     char here[GM_ADDRESS_CHARS];
     gm_dialer_at(client->dialers[LANE_CONTROL], here);
-    for (int lane = 0; lane < LANE_COUNT; lane++) {
-        gm_dialer_use_next_port(client->dialers[lane],
-                                lane != LANE_CONTROL && (features & GM_FEATURE_ONE_PORT) == 0);
+    for (int lane = 0; lane < LANE_COUNT; lane++)
         gm_dialer_go(client->dialers[lane], here);
-    }
 }
 
 /* Should this broker die, the session is made with one of those. It need not name itself. */
@@ -232,15 +235,29 @@ static void brokers_learn(struct gm_client *client, struct gm_bytes brokers)
         gm_dialer_also(client->dialers[lane], client->standbys.list);
 }
 
-/* The first words of a session, on its first counter. A broker of the first release does not know
-   them: then we know no more than it does. */
-static enum gm_status features_ask(struct gm_client *client, enum lane lane, uint32_t wait_ms,
-                                   struct made *made, struct gm_error *err)
+/* A broker that understands the question answers with WELCOME or ERROR. */
+static enum gm_status welcome_read(struct gm_bytes plain, struct gm_message *out,
+                                   struct gm_error *err)
 {
-    const uint64_t known = GM_FEATURES_ALL & ~client->config.unknown;
-    const struct gm_message ours = {.type = GM_MESSAGE_FEATURES, .features = {.known = known}};
-    struct ticket ticket = {made->session, 0, 0, made->noise.send, made->noise.receive};
+    const bool decoded = gm_message_decode(plain, out, NULL) == GM_OK;
+    if (decoded && out->type == GM_MESSAGE_WELCOME)
+        return GM_OK;
+    if (decoded && out->type == GM_MESSAGE_ERROR)
+        return broker_error_read(&out->error, err);
+    return gm_error_set(err, GM_OUTDATED,
+                        "the broker does not understand protocol %u, which your gradmill speaks: "
+                        "the broker's operator has to upgrade",
+                        (unsigned)gm_protocol);
+}
+
+/* The first words of a session, on its first counter. */
+static enum gm_status protocol_agree(struct gm_client *client, enum lane lane, uint32_t wait_ms,
+                                     struct made *made, struct gm_error *err)
+{
+    const struct gm_message ours = {.type = GM_MESSAGE_PROTOCOL, .protocol = {gm_protocol}};
+    struct ticket ticket = {made->session, 0, made->noise.send, made->noise.receive};
     struct gm_message theirs;
+    struct gm_bytes plain = {NULL, 0};
     struct gm_frame frame;
     struct gm_buf question;
     struct gm_buf answer;
@@ -251,20 +268,21 @@ static enum gm_status features_ask(struct gm_client *client, enum lane lane, uin
         status = gm_dialer_exchange(client->dialers[lane], gm_buf_view(&question), wait_ms, &answer,
                                     err);
     if (status == GM_OK)
-        status = answer_open(client, &ticket, &answer, &theirs, err);
+        status = answer_open(client, &ticket, &answer, &plain, err);
     if (status == GM_OK)
         status = gm_frame_decode(gm_buf_view(&answer), &frame);
-    const bool told = status == GM_OK && gm_noise_window_take(&made->window, frame.counter) &&
-                      theirs.type == GM_MESSAGE_FEATURES;
-    if (told) {
-        made->features = theirs.features.known & known;
-        made->partition = (uint32_t)theirs.features.partition;
-        made->partition_count = (uint32_t)theirs.features.partition_count;
+    if (status == GM_OK)
+        status = welcome_read(plain, &theirs, err);
+    if (status == GM_OK && gm_noise_window_take(&made->window, frame.counter)) {
+        made->partition = (uint32_t)theirs.welcome.partition;
+        made->partition_count = (uint32_t)theirs.welcome.partition_count;
     }
-    if (status == GM_OK && lane == LANE_CONTROL)
-        broker_follow(client, made->features);
-    if (told && lane == LANE_CONTROL)
-        brokers_learn(client, theirs.features.brokers);
+    if (status == GM_OK && lane == LANE_CONTROL) {
+        broker_follow(client);
+        brokers_learn(client, theirs.welcome.brokers);
+    }
+    if (client->config.unreachable != NULL && (status == GM_OK || status == GM_OUTDATED))
+        client->config.unreachable(client->config.tell_ctx, status == GM_OK ? "" : err->text);
     sodium_memzero(&ticket, sizeof ticket);
     gm_buf_fini(&answer);
     gm_buf_fini(&question);
@@ -278,7 +296,7 @@ static enum gm_status made_try(struct gm_client *client, enum lane lane, uint32_
     wait_ms = wait_ms < HANDSHAKE_WAIT_MS ? wait_ms : HANDSHAKE_WAIT_MS;
     GM_TRY(gm_handshake_run(&client->config, client->dialers[lane], wait_ms, &made->session,
                             &made->noise, err));
-    return features_ask(client, lane, wait_ms, made, err);
+    return protocol_agree(client, lane, wait_ms, made, err);
 }
 
 /* Tries each broker until one serves the partition. A failover can take some seconds. */
@@ -337,7 +355,6 @@ static enum gm_status session_make(struct gm_client *client, struct session *ses
     session->failure = why;
     if (status == GM_OK) {
         session->number = made.session;
-        session->features = made.features;
         session->noise = made.noise;
         session->send_counter = 1;
         session->window = made.window;
@@ -389,8 +406,8 @@ static enum gm_status ticket_take(struct gm_client *client, enum lane lane, uint
         status = session_ensure(client, session, wait_ms, err);
     }
     if (status == GM_OK)
-        *ticket = (struct ticket){session->number, session->features, session->send_counter++,
-                                  session->noise.send, session->noise.receive};
+        *ticket = (struct ticket){session->number, session->send_counter++, session->noise.send,
+                                  session->noise.receive};
     (void)pthread_mutex_unlock(&client->lock);
     return status;
 }
@@ -423,30 +440,28 @@ static enum gm_status call_once(struct gm_client *client, enum lane lane,
 {
     struct ticket ticket;
     struct gm_buf frame;
+    struct gm_bytes plain = {NULL, 0};
     GM_TRY(ticket_take(client, lane, wait_ms, &ticket, err));
     *session = ticket.session;
     gm_buf_init(&frame, FRAME_BYTES_MAX);
     enum gm_status status = request_seal(&ticket, request, &frame);
-    if (status == GM_UNSUPPORTED)
-        (void)gm_error_set(err, status,
-                           "%s: an older gradmill runs there, which does not know this",
-                           client->address);
-    else if (status != GM_OK)
+    if (status != GM_OK)
         (void)gm_error_set(err, status, "%s: the request does not fit a message",
                            gm_message_name(request->type));
     if (status == GM_OK)
         status = gm_dialer_exchange(client->dialers[lane], gm_buf_view(&frame), wait_ms,
                                     &reply->bytes, err);
     if (status == GM_OK)
-        status = answer_open(client, &ticket, &reply->bytes, &reply->message, err);
+        status = answer_open(client, &ticket, &reply->bytes, &plain, err);
+    if (status == GM_OK && gm_message_decode(plain, &reply->message, err) != GM_OK)
+        status = gm_error_at(err, GM_PEER, "%s", client->address);
     sodium_memzero(&ticket, sizeof ticket);
     gm_buf_fini(&frame);
     return status;
 }
 
 /* A broker that is frozen, or cut off from its database, keeps its connections open while a standby
-   takes over. Blobs may only be slow: for them a new handshake shows whether it still answers, and
-   on which port it takes them now. */
+   takes over. Blobs may only be slow: for them a new handshake shows whether it still answers. */
 static void silence_note(struct gm_client *client, enum lane lane)
 {
     if (lane == LANE_CONTROL) {
@@ -527,14 +542,6 @@ uint32_t gm_client_partition(struct gm_client *client, uint32_t *count)
     return partition;
 }
 
-uint64_t gm_client_features(struct gm_client *client)
-{
-    (void)pthread_mutex_lock(&client->lock);
-    const uint64_t features = client->main.features;
-    (void)pthread_mutex_unlock(&client->lock);
-    return features;
-}
-
 void gm_client_go(struct gm_client *client, uint32_t partition)
 {
     (void)pthread_mutex_lock(&client->lock);
@@ -553,12 +560,6 @@ void gm_client_pin(struct gm_client *client, uint32_t partition)
     (void)pthread_mutex_unlock(&client->lock);
 }
 
-static enum gm_status error_status(const struct gm_msg_error *error)
-{
-    return error->status != GM_OK && error->status < INT32_MAX ? (enum gm_status)error->status
-                                                               : GM_PEER;
-}
-
 enum gm_status gm_client_ask(struct gm_client *client, enum gm_port port,
                              const struct gm_message *request, uint32_t wait_ms,
                              enum gm_message_type expected, struct gm_reply *reply,
@@ -571,13 +572,9 @@ enum gm_status gm_client_ask(struct gm_client *client, enum gm_port port,
         return GM_OK;
     enum gm_status status = GM_PEER;
     if (reply->message.type == GM_MESSAGE_ERROR) {
-        const struct gm_msg_error *error = &reply->message.error;
-        status = gm_error_set(err, error_status(error), "the broker says: %.*s",
-                              (int)error->text.size_bytes, (const char *)error->text.data);
-        (void)gm_error_because(err, gm_message_error_reason(error, gm_client_features(client)),
-                               status);
+        status = broker_error_read(&reply->message.error, err);
         if (retry_ms != NULL)
-            *retry_ms = error->retry_ms;
+            *retry_ms = reply->message.error.retry_ms;
     } else {
         (void)gm_error_set(err, GM_PEER, "the broker answers %s with %s",
                            gm_message_name(request->type), gm_message_name(reply->message.type));

@@ -21,10 +21,10 @@ struct gm_client_config {
     /* Told a line for people whenever the broker cannot be reached, or can again; from threads of
        the client's. NULL: nobody wants to know. */
     void (*tell)(void *ctx, const char *text);
-    /* Told the line that says why it cannot be reached, and "" when it can again; may be NULL. */
+    /* Told the line that says why it cannot be reached or speaks another protocol, and "" when that
+     * is over; may be NULL. */
     void (*unreachable)(void *ctx, const char *text);
-    void *tell_ctx;   /* of both */
-    uint64_t unknown; /* features that we pretend not to know; 0 but in tests */
+    void *tell_ctx; /* of both */
     /* An HTTP proxy for all connections, or "none". NULL: that of HTTPS_PROXY, if a direct
        connection fails. */
     const char *proxy;
@@ -59,8 +59,8 @@ void gm_client_close(struct gm_client *client); /* NULL is allowed; no call may 
 
 /* Blocks until the answer, ERROR included, or until wait_ms have passed without one; any thread,
    several at a time. GM_TIMEOUT, GM_PEER: the request may or may not have been carried out.
-   GM_UNTRUSTED: who answers does not hold the pinned key. GM_CANCELLED: stopped. On GM_OK
-   gm_reply_fini frees the reply. */
+   GM_UNTRUSTED: who answers does not hold the pinned key. GM_OUTDATED: it speaks another protocol.
+   GM_CANCELLED: stopped. On GM_OK gm_reply_fini frees the reply. */
 enum gm_status gm_client_call(struct gm_client *client, enum gm_port port,
                               const struct gm_message *request, uint32_t wait_ms,
                               struct gm_reply *reply, struct gm_error *err) GM_MUST_USE;
@@ -83,8 +83,6 @@ const struct gm_proxy *gm_client_proxy(const struct gm_client *client);
 /* A client stays with the partition that it first talked to, also after a failover. Returns that
    partition, of *count; 0 of 0: there are none, or nothing was asked yet. */
 uint32_t gm_client_partition(struct gm_client *client, uint32_t *count);
-/* The features that it and the broker both know, as of the last call that was answered. */
-uint64_t gm_client_features(struct gm_client *client);
 /* Goes to another partition, with the next call. No request for the old one may be running. If no
    broker serves it, the client stays with the one that answers. */
 void gm_client_go(struct gm_client *client, uint32_t partition);

@@ -6,13 +6,13 @@
 
 #include "base/mem.h"
 #include "base/os/clock.h"
-#include "wire/address.h"
+#include "message/protocol.h"
 #include "wire/frame.h"
 #include "wire/session_table.h"
 #include "wire/transport.h"
 
 enum {
-    PORT_TRIES = 16,
+    FRAME_BYTES_MAX = GM_WIRE_BYTES_MAX + GM_FRAME_HEADER_BYTES + GM_NOISE_TAG_BYTES,
     BUSY_RETRY_MS = 250,
 };
 
@@ -30,18 +30,11 @@ struct gm_request {
     struct gm_inbound *inbound;
     uint64_t session;
     struct gm_key_public peer;
-    uint64_t features;
+    uint64_t protocol; /* of its session; 0: none was named */
     struct gm_message message;
     uint64_t size_bytes; /* counted in open_bytes */
     uint8_t plain[];
 };
-
-static size_t frame_bytes_max(enum gm_port kind, uint64_t features)
-{
-    const bool is_short = kind == GM_PORT_CONTROL && (features & GM_FEATURE_LONG) == 0;
-    return (is_short ? GM_WIRE_CONTROL_BYTES_MAX : GM_WIRE_BYTES_MAX) + GM_FRAME_HEADER_BYTES +
-           GM_NOISE_TAG_BYTES;
-}
 
 static uint64_t now_ms(void)
 {
@@ -138,24 +131,32 @@ static struct gm_request *request_new(struct gm_server *server, struct gm_inboun
     return request;
 }
 
-/* The first words of a session: what the peer knows, and what we do. */
-static void features_answer(struct gm_request *request)
+/* The text names the side that must upgrade, so that the peer has only to print it. */
+static void protocol_refuse(struct gm_request *request)
 {
-    char only_tcp[GM_ADDRESSES_CHARS];
-    const char *brokers = request->server->config.brokers;
-    struct gm_message ours = {.type = GM_MESSAGE_FEATURES, .features = {.known = GM_FEATURES_ALL}};
-    ours.features.partition = request->server->config.partition;
-    ours.features.partition_count = request->server->config.partition_count;
-    request->features = request->message.features.known & GM_FEATURES_ALL;
-    /* An older client would ignore the whole list for one address that it cannot read. */
-    if (brokers != NULL && (request->features & GM_FEATURE_WEB) == 0) {
-        gm_address_list_without(brokers, "ws", only_tcp, sizeof only_tcp);
-        brokers = only_tcp;
-    }
-    if (brokers != NULL)
-        ours.features.brokers = gm_message_text(brokers);
-    gm_session_table_know(&request->server->sessions, request->session, request->features);
-    gm_request_reply(request, &ours);
+    char text[GM_WIRE_TEXT_MAX];
+    const uint64_t theirs = gm_u64_max(request->protocol, GM_PROTOCOL_UNNUMBERED);
+    (void)snprintf(
+        text, sizeof text, "this broker speaks protocol %u, and your gradmill speaks %llu: %s",
+        (unsigned)gm_protocol, (unsigned long long)theirs,
+        theirs < gm_protocol ? "upgrade your gradmill" : "the broker's operator has to upgrade");
+    gm_request_rank(request, GM_RANK_REFUSED);
+    gm_request_refuse(request, GM_OUTDATED, 0, text);
+}
+
+static void protocol_answer(struct gm_request *request)
+{
+    const struct gm_server_config *config = &request->server->config;
+    const struct gm_message welcome = {
+        .type = GM_MESSAGE_WELCOME,
+        .welcome = {gm_message_text(config->brokers != NULL ? config->brokers : ""),
+                    config->partition, config->partition_count}};
+    request->protocol = request->message.protocol.number;
+    gm_session_table_know(&request->server->sessions, request->session, request->protocol);
+    if (request->protocol == gm_protocol)
+        gm_request_reply(request, &welcome);
+    else
+        protocol_refuse(request);
 }
 
 /* The request is open in its session: only replies from here on. */
@@ -163,13 +164,16 @@ static void request_accept(struct gm_request *request, struct gm_bytes plain, bo
 {
     struct gm_server *server = request->server;
     struct gm_error err = {.status = GM_OK};
-    if (gm_message_decode(plain, &request->message, &err) != GM_OK)
+    const bool decoded = gm_message_decode(plain, &request->message, &err) == GM_OK;
+    if (decoded && request->message.type == GM_MESSAGE_PROTOCOL)
+        protocol_answer(request); /* however busy we are: a refusal would count for the session */
+    else if (decoded && request->message.type == GM_MESSAGE_UNNUMBERED)
+        /* Its sender shows no error in this place, but it does for the request that follows. */
+        gm_request_reply(request, &request->message);
+    else if (request->protocol != gm_protocol)
+        protocol_refuse(request);
+    else if (!decoded)
         gm_request_refuse(request, GM_INVALID, 0, err.text);
-    else if (request->message.type == GM_MESSAGE_FEATURES)
-        features_answer(request); /* however busy we are: a refusal would count for the session */
-    else if (server->config.one_port && (request->features & GM_FEATURE_ONE_PORT) == 0)
-        gm_request_refuse(request, GM_REFUSED, 0, /* an old submit would ignore GM_UNSUPPORTED */
-                          "this broker has a single port, and your gradmill needs two: upgrade it");
     else if (busy ||
              atomic_load(&server->open_bytes[request->kind]) > server->config.open_bytes_max)
         gm_request_refuse(request, GM_BUSY, BUSY_RETRY_MS, "too many requests at once");
@@ -187,7 +191,7 @@ static void data_receive(struct gm_server *server, struct gm_inbound *inbound,
     }
     enum gm_status status = gm_session_table_open(
         &server->sessions, frame->session, frame->counter, frame->header, frame->payload, now_ms(),
-        request->plain, &request->peer, &request->features);
+        request->plain, &request->peer, &request->protocol);
     if (status == GM_OK || status == GM_BUSY) {
         gm_inbound_admit(inbound);
         struct gm_bytes plain = {request->plain, frame->payload.size_bytes - GM_NOISE_TAG_BYTES};
@@ -225,11 +229,6 @@ const struct gm_key_public *gm_request_peer(const struct gm_request *request)
     return &request->peer;
 }
 
-uint64_t gm_request_features(const struct gm_request *request)
-{
-    return request->features;
-}
-
 const struct gm_message *gm_request_message(const struct gm_request *request)
 {
     return &request->message;
@@ -242,7 +241,7 @@ static enum gm_status reply_seal(struct gm_request *request, const struct gm_mes
     struct gm_noise_cipher cipher;
     uint64_t counter;
     (void)gm_buf_extend(frame, GM_FRAME_HEADER_BYTES);
-    GM_TRY(gm_message_encode(message, request->features, frame));
+    GM_TRY(gm_message_encode(message, frame));
     size_t plain_bytes = frame->size_bytes - GM_FRAME_HEADER_BYTES;
     (void)gm_buf_extend(frame, GM_NOISE_TAG_BYTES);
     if (frame->status != GM_OK)
@@ -282,7 +281,7 @@ uint64_t gm_server_losses(const struct gm_server *server, enum gm_port port)
 void gm_request_reply(struct gm_request *request, const struct gm_message *message)
 {
     struct gm_buf frame;
-    gm_buf_init(&frame, frame_bytes_max(request->kind, request->features));
+    gm_buf_init(&frame, FRAME_BYTES_MAX);
     enum gm_status status = reply_seal(request, message, &frame);
     if (status == GM_OK) {
         gm_inbound_reply(request->inbound, gm_buf_view(&frame));
@@ -321,35 +320,6 @@ void gm_request_drop(struct gm_request *request)
 
 /* ---- life ---- */
 
-static enum gm_status blob_port_open(struct gm_server *server, struct gm_error *err)
-{
-    char next[GM_ADDRESS_CHARS];
-    const uint32_t port = gm_server_port(server, GM_PORT_CONTROL);
-    enum gm_status status = gm_address_with_port(server->config.address, port + 1, next, err);
-    if (status == GM_OK)
-        status = gm_listener_add_blob_port(server->listener, next, err);
-    if (status == GM_OK)
-        return GM_OK;
-    return gm_error_at(err, status,
-                       "the second port, for old clients (--one-port leaves it closed)");
-}
-
-/* With port 0, pairs are tried until one is free. */
-static enum gm_status ports_open(struct gm_server *server, struct gm_error *err)
-{
-    const struct gm_server_config *config = &server->config;
-    for (int tries = 1;; tries++) {
-        GM_TRY(gm_listener_open(config->address, frame_bytes_max(GM_PORT_BLOBS, GM_FEATURES_ALL),
-                                config->connections_max, frame_receive, server, &server->listener,
-                                err));
-        const enum gm_status status = config->one_port ? GM_OK : blob_port_open(server, err);
-        if (status == GM_OK || tries == PORT_TRIES || !gm_address_port_is_free(config->address))
-            return status;
-        gm_listener_close(server->listener);
-        server->listener = NULL;
-    }
-}
-
 enum gm_status gm_server_open(const struct gm_server_config *config, struct gm_server **out,
                               struct gm_error *err)
 {
@@ -359,7 +329,9 @@ enum gm_status gm_server_open(const struct gm_server_config *config, struct gm_s
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", config->address);
     }
     server->config = *config;
-    enum gm_status status = ports_open(server, err);
+    enum gm_status status =
+        gm_listener_open(config->address, FRAME_BYTES_MAX, config->connections_max, frame_receive,
+                         server, &server->listener, err);
     if (status != GM_OK) {
         gm_server_close(server);
         return status;
@@ -382,9 +354,9 @@ void gm_server_close(struct gm_server *server)
     gm_mem_free(server);
 }
 
-uint16_t gm_server_port(const struct gm_server *server, enum gm_port port)
+uint16_t gm_server_port(const struct gm_server *server)
 {
-    return gm_listener_port(server->listener, port);
+    return gm_listener_port(server->listener);
 }
 
 bool gm_server_tick(struct gm_server *server, uint64_t time_ms)

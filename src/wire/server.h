@@ -17,10 +17,8 @@ typedef void gm_server_fn(void *ctx, struct gm_request *request);
 
 struct gm_server_config {
     const struct gm_key *key; /* not owned; outlives the server */
-    /* "tcp://host:port", for control messages and blobs. Old clients send blobs to the next port.
-       Port 0 takes two free ones. */
+    /* "tcp://host:port", for control messages and blobs. Port 0 takes a free one. */
     const char *address;
-    bool one_port;       /* the next port is not opened, and old clients are refused */
     const char *brokers; /* that stand in for this one, as clients reach them; NULL: none */
     uint32_t partition,
         partition_count; /* of brokers that share their work, from 1; 0: there is but this one */
@@ -38,8 +36,7 @@ enum gm_status gm_server_open(const struct gm_server_config *config, struct gm_s
 void gm_server_stop(struct gm_server *server);
 /* Stops. Every request must have been replied to or dropped. NULL is allowed. */
 void gm_server_close(struct gm_server *server);
-/* 0: that port is not open. */
-uint16_t gm_server_port(const struct gm_server *server, enum gm_port port);
+uint16_t gm_server_port(const struct gm_server *server);
 /* About every second, from one thread: ends connections that prove nothing, and sessions nobody
    uses. True: there are as many connections of a kind as there may be, of which those that rest end
    as well. */
@@ -47,8 +44,6 @@ bool gm_server_tick(struct gm_server *server, uint64_t now_ms);
 
 enum gm_port gm_request_port(const struct gm_request *request);
 const struct gm_key_public *gm_request_peer(const struct gm_request *request);
-/* What the peer knows beyond the first release: a set of enum gm_feature. */
-uint64_t gm_request_features(const struct gm_request *request);
 /* Decoded; its views live as long as the request. */
 const struct gm_message *gm_request_message(const struct gm_request *request);
 
@@ -62,8 +57,8 @@ bool gm_request_connected(const struct gm_request *request);
    above. */
 uint64_t gm_server_losses(const struct gm_server *server, enum gm_port port);
 
-/* Never blocks. The message's views need to live for the call only. One that is too long for the
-   port goes as an ERROR, GM_LIMIT. */
+/* Never blocks. The message's views need to live for the call only. One that is too long goes as an
+ * ERROR, GM_LIMIT. */
 void gm_request_reply(struct gm_request *request, const struct gm_message *message);
 /* An ERROR reply; retry_ms 0: there is no use in trying again. What does not fit of the text is cut
    off. */

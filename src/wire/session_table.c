@@ -108,7 +108,7 @@ static enum gm_status session_look(struct gm_session_table *table, uint64_t numb
 
 static enum gm_status session_take(struct gm_session_table *table, uint64_t number,
                                    uint64_t counter, uint64_t now_ms, struct gm_key_public *peer,
-                                   uint64_t *features)
+                                   uint64_t *protocol)
 {
     enum gm_status status = GM_OK;
     (void)pthread_mutex_lock(&table->lock);
@@ -121,7 +121,7 @@ static enum gm_status session_take(struct gm_session_table *table, uint64_t numb
         session->proven = true;
         session->used_ms = now_ms;
         *peer = session->peer;
-        *features = session->features;
+        *protocol = session->protocol;
         if (session->open_requests >= GM_SESSION_OPEN_REQUESTS_MAX)
             status = GM_BUSY;
         session->open_requests++; /* closed by the reply, be it BUSY */
@@ -133,7 +133,7 @@ static enum gm_status session_take(struct gm_session_table *table, uint64_t numb
 enum gm_status gm_session_table_open(struct gm_session_table *table, uint64_t number,
                                      uint64_t counter, struct gm_bytes header,
                                      struct gm_bytes sealed, uint64_t now_ms, uint8_t *plain,
-                                     struct gm_key_public *peer, uint64_t *features)
+                                     struct gm_key_public *peer, uint64_t *protocol)
 {
     struct gm_noise_cipher cipher;
     if (sealed.size_bytes < GM_NOISE_TAG_BYTES)
@@ -143,15 +143,15 @@ enum gm_status gm_session_table_open(struct gm_session_table *table, uint64_t nu
     sodium_memzero(&cipher, sizeof cipher);
     if (!authentic)
         return GM_UNTRUSTED;
-    return session_take(table, number, counter, now_ms, peer, features);
+    return session_take(table, number, counter, now_ms, peer, protocol);
 }
 
-void gm_session_table_know(struct gm_session_table *table, uint64_t number, uint64_t features)
+void gm_session_table_know(struct gm_session_table *table, uint64_t number, uint64_t protocol)
 {
     (void)pthread_mutex_lock(&table->lock);
     struct gm_session *session = session_find(table, number);
     if (session != NULL)
-        session->features = features;
+        session->protocol = protocol;
     (void)pthread_mutex_unlock(&table->lock);
 }
 

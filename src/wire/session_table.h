@@ -1,5 +1,5 @@
 /* The sessions a server holds. A session outlives its connection: it is found by its number, so a
-   worker that reconnects goes on where it was, on either port.
+   worker that reconnects goes on where it was, on either connection.
 
    A first handshake message may be a replay, so a session counts for nothing until a message has
    opened in it; those that never do are forgotten after seconds. Threads: any; one lock. */
@@ -26,7 +26,7 @@ struct gm_session {
     uint64_t send_counter;
     uint64_t used_ms;
     uint32_t open_requests;
-    uint64_t features; /* that the peer says it knows (message/message.h) */
+    uint64_t protocol; /* the number that the peer has named */
     bool proven;
     enum gm_rank rank;
 };
@@ -51,9 +51,9 @@ uint64_t gm_session_table_add(struct gm_session_table *table, struct gm_noise_se
 enum gm_status gm_session_table_open(struct gm_session_table *table, uint64_t number,
                                      uint64_t counter, struct gm_bytes header,
                                      struct gm_bytes sealed, uint64_t now_ms, uint8_t *plain,
-                                     struct gm_key_public *peer, uint64_t *features) GM_MUST_USE;
-/* The peer has said what it knows: of requests that are opened from now on. */
-void gm_session_table_know(struct gm_session_table *table, uint64_t number, uint64_t features);
+                                     struct gm_key_public *peer, uint64_t *protocol) GM_MUST_USE;
+/* The peer has named its protocol, which holds for requests that are opened from now on. */
+void gm_session_table_know(struct gm_session_table *table, uint64_t number, uint64_t protocol);
 /* Anonymous keys keep at most half of the sessions: the one that was unused longest gives way. */
 void gm_session_table_rank(struct gm_session_table *table, uint64_t number, enum gm_rank rank);
 /* The cipher and the next counter for a reply; closes the request. GM_NOT_FOUND: it has gone. */

@@ -26,15 +26,11 @@ typedef void gm_inbound_fn(void *ctx, struct gm_inbound *inbound);
 enum gm_status gm_listener_open(const char *address, size_t frame_bytes_max, size_t connections_max,
                                 gm_inbound_fn *handler, void *ctx, struct gm_listener **out,
                                 struct gm_error *err) GM_MUST_USE;
-/* Listens at a second address, where all connections are for blobs. Once at most. */
-enum gm_status gm_listener_add_blob_port(struct gm_listener *listener, const char *address,
-                                         struct gm_error *err) GM_MUST_USE;
 /* Ends all connections and waits for running handlers: none is called afterwards. Requests may
    still be replied to, which reaches nobody, and must be ended before the listener is closed. */
 void gm_listener_stop(struct gm_listener *listener);
 void gm_listener_close(struct gm_listener *listener); /* stops; NULL is allowed */
-/* 0: it has no such port. */
-uint16_t gm_listener_port(const struct gm_listener *listener, enum gm_port port);
+uint16_t gm_listener_port(const struct gm_listener *listener);
 
 /* Ends connections that have not proven who they are after seconds, and, when there are as many as
    there may be, those that rest: their peers connect again when they have something to say. True:
@@ -81,7 +77,7 @@ struct gm_dialer_config {
 enum gm_status gm_dialer_open(const char *address, const struct gm_dialer_config *config,
                               struct gm_dialer **out, struct gm_error *err) GM_MUST_USE;
 /* These are tried as well, in the place of those that it was told of before; the one of
-   gm_dialer_go stays. From any thread, as the next seven. */
+   gm_dialer_go stays. From any thread, as the next six. */
 void gm_dialer_also(struct gm_dialer *dialer, const char *addresses);
 void gm_dialer_known(struct gm_dialer *dialer, char out[static GM_ADDRESSES_CHARS]);
 /* The address that it is connected to, or was last. */
@@ -92,8 +88,6 @@ void gm_dialer_go(struct gm_dialer *dialer, const char *address);
 /* Goes to the next address, if there is another one and the peer has let a request wait so long
    without answering any (0: in any case). Returns whether it does. */
 bool gm_dialer_next(struct gm_dialer *dialer, uint32_t silent_ms);
-/* For brokers without GM_FEATURE_ONE_PORT: new connections go to the port after the address's. */
-void gm_dialer_use_next_port(struct gm_dialer *dialer, bool next_port);
 bool gm_dialer_is_connected(struct gm_dialer *dialer);
 /* Whether it knows more than one address. */
 bool gm_dialer_has_others(struct gm_dialer *dialer);

@@ -420,16 +420,8 @@ static void broker_try(struct sweep *sweep)
 static bool sweep_target_set(struct sweep *sweep)
 {
     const struct gm_dialer *dialer = sweep->dialer;
-    char address[GM_ADDRESS_CHARS];
-    uint32_t port;
-    const bool next_port = dialer->next_port && !gm_address_is_websocket(dialer->at);
-    const bool shares_port = dialer->config.kind == GM_PORT_BLOBS && !next_port;
-    sweep->side = shares_port ? GM_LINK_ASKS_BLOBS : GM_LINK_ASKS;
-    if (!next_port)
-        return gm_address_split(dialer->at, sweep->host, sweep->port, NULL) == GM_OK;
-    return gm_address_port(dialer->at, &port, NULL) == GM_OK &&
-           gm_address_with_port(dialer->at, port + 1, address, NULL) == GM_OK &&
-           gm_address_split(address, sweep->host, sweep->port, NULL) == GM_OK;
+    sweep->side = dialer->config.kind == GM_PORT_BLOBS ? GM_LINK_ASKS_BLOBS : GM_LINK_ASKS;
+    return gm_address_split(dialer->at, sweep->host, sweep->port, NULL) == GM_OK;
 }
 
 void gm_dialer_address_after(const struct gm_dialer *dialer, const char *address,

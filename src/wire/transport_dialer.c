@@ -214,13 +214,6 @@ void gm_dialer_known(struct gm_dialer *dialer, char out[static GM_ADDRESSES_CHAR
     (void)pthread_mutex_unlock(&dialer->lock);
 }
 
-void gm_dialer_use_next_port(struct gm_dialer *dialer, bool next_port)
-{
-    (void)pthread_mutex_lock(&dialer->lock);
-    dialer->next_port = next_port;
-    (void)pthread_mutex_unlock(&dialer->lock);
-}
-
 bool gm_dialer_is_connected(struct gm_dialer *dialer)
 {
     (void)pthread_mutex_lock(&dialer->lock);

@@ -53,7 +53,6 @@ struct gm_dialer {
     bool died;                    /* The link has ended because the peer fell silent. */
     bool answered;                /* The peer has answered at least one request on this link. */
     bool proxied;                 /* the link is a tunnel through the proxy */
-    bool next_port;               /* Dial the port after the address's own, for older brokers. */
     nng_aio *connecting;          /* the connection attempt in progress, or NULL */
     uint32_t retries;             /* failed attempts since the last response arrived */
     char why[GM_ERROR_TEXT_SIZE]; /* why the last attempt to connect failed, or "" */

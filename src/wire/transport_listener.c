@@ -24,22 +24,15 @@ struct connection {
     struct gm_link *link;
     uint64_t since_ms;
     /* Guarded by the listener's lock, as `next` is. */
-    enum gm_port kind; /* its port's, until it has greeted */
+    enum gm_port kind; /* GM_PORT_CONTROL until it has greeted */
     bool greeted, admitted, anonymous, ended;
     size_t request_count; /* that were not replied to yet, and keep it alive */
 };
 
-/* A TCP port. */
-struct port {
-    struct gm_listener *listener;
+struct gm_listener {
     nng_stream_listener *socket;
     nng_aio *accepting;
-    uint16_t number;
-    bool open, accept_runs, accept_failed; /* guarded by the listener's lock */
-};
-
-struct gm_listener {
-    struct port ports[GM_PORT_COUNT];
+    uint16_t port;
     size_t frame_bytes_max;
     size_t connections_max; /* of each kind; 0: no limit */
     gm_inbound_fn *handler;
@@ -54,7 +47,7 @@ struct gm_listener {
     size_t connection_count;              /* that are not freed: each has a descriptor */
     size_t greeted_counts[GM_PORT_COUNT]; /* of those that have not ended, by kind */
     uint64_t losses[GM_PORT_COUNT];
-    bool stopped, closing;
+    bool accept_runs, accept_failed, stopped, closing;
 };
 
 struct gm_inbound {
@@ -142,7 +135,7 @@ static const struct gm_link_events connection_events = {connection_greeted, conn
                                                         connection_ended};
 
 /* With the lock held. A connection for which there is no memory is hung up on. */
-static void connection_add(struct gm_listener *listener, enum gm_port kind, nng_stream *stream)
+static void connection_add(struct gm_listener *listener, nng_stream *stream)
 {
     struct connection *connection = gm_mem_new(1, sizeof *connection);
     if (connection == NULL) {
@@ -150,7 +143,7 @@ static void connection_add(struct gm_listener *listener, enum gm_port kind, nng_
         return;
     }
     *connection = (struct connection){.listener = listener,
-                                      .kind = kind,
+                                      .kind = GM_PORT_CONTROL,
                                       .since_ms = gm_clock_monotonic_ns() / 1000000,
                                       .next = listener->connections};
     if (gm_link_new(gm_stream_of_tcp(stream), GM_LINK_REPLIES, listener->frame_bytes_max,
@@ -203,28 +196,27 @@ uint64_t gm_listener_losses(struct gm_listener *listener, enum gm_port kind)
 /* ---- accepting ---- */
 
 /* With the lock held. */
-static void accept_begin(struct port *port)
+static void accept_begin(struct gm_listener *listener)
 {
-    port->accept_runs = true;
-    nng_stream_listener_accept(port->socket, port->accepting);
+    listener->accept_runs = true;
+    nng_stream_listener_accept(listener->socket, listener->accepting);
 }
 
 /* When there are as many as there may be, or one failed, the keeper begins the next. */
 static void accepted(void *arg)
 {
-    struct port *port = arg;
-    struct gm_listener *listener = port->listener;
-    const int rv = nng_aio_result(port->accepting);
-    nng_stream *stream = rv == 0 ? nng_aio_get_output(port->accepting, 0) : NULL;
+    struct gm_listener *listener = arg;
+    const int rv = nng_aio_result(listener->accepting);
+    nng_stream *stream = rv == 0 ? nng_aio_get_output(listener->accepting, 0) : NULL;
     (void)pthread_mutex_lock(&listener->lock);
-    port->accept_runs = false;
+    listener->accept_runs = false;
     if (stream != NULL && listener->stopped)
         nng_stream_free(stream);
     else if (stream != NULL)
-        connection_add(listener, (enum gm_port)(port - listener->ports), stream);
-    port->accept_failed = rv != 0;
+        connection_add(listener, stream);
+    listener->accept_failed = rv != 0;
     if (rv == 0 && !listener->stopped && !is_full(listener))
-        accept_begin(port);
+        accept_begin(listener);
     (void)pthread_cond_broadcast(&listener->changed);
     (void)pthread_mutex_unlock(&listener->lock);
 }
@@ -244,26 +236,16 @@ static void spent_free(struct gm_listener *listener)
 }
 
 /* After a while when the last one failed: there may be no descriptor left. */
-static void accept_next(struct port *port)
+static void accept_next(struct gm_listener *listener)
 {
     struct timespec until;
-    if (port->accept_failed) {
+    if (listener->accept_failed) {
         gm_clock_deadline(&until, ACCEPT_AGAIN_MS);
-        (void)pthread_cond_timedwait(&port->listener->changed, &port->listener->lock, &until);
-        port->accept_failed = false;
+        (void)pthread_cond_timedwait(&listener->changed, &listener->lock, &until);
+        listener->accept_failed = false;
         return;
     }
-    accept_begin(port);
-}
-
-/* One that should accept and does not; NULL: there is none. */
-static struct port *port_idle(struct gm_listener *listener)
-{
-    for (int i = 0; i < GM_PORT_COUNT && !listener->stopped && !is_full(listener); i++) {
-        if (listener->ports[i].open && !listener->ports[i].accept_runs)
-            return &listener->ports[i];
-    }
-    return NULL;
+    accept_begin(listener);
 }
 
 static void *keeper_main(void *arg)
@@ -271,11 +253,10 @@ static void *keeper_main(void *arg)
     struct gm_listener *listener = arg;
     (void)pthread_mutex_lock(&listener->lock);
     while (!listener->closing || listener->spent != NULL) {
-        struct port *idle = port_idle(listener);
         if (listener->spent != NULL)
             spent_free(listener);
-        else if (idle != NULL)
-            accept_next(idle);
+        else if (!listener->stopped && !listener->accept_runs && !is_full(listener))
+            accept_next(listener);
         else
             (void)pthread_cond_wait(&listener->changed, &listener->lock);
     }
@@ -340,7 +321,7 @@ void gm_inbound_drop(struct gm_inbound *inbound)
 
 /* ---- life ---- */
 
-static int address_open(struct port *port, const char *scheme, const char *rest)
+static int address_open(struct gm_listener *listener, const char *scheme, const char *rest)
 {
     char address[GM_ADDRESS_CHARS + 16];
     nng_stream_listener *made;
@@ -351,7 +332,7 @@ static int address_open(struct port *port, const char *scheme, const char *rest)
     if ((rv = nng_stream_listener_set_bool(made, NNG_OPT_TCP_KEEPALIVE, true)) == 0 &&
         (rv = nng_stream_listener_set_bool(made, NNG_OPT_TCP_NODELAY, true)) == 0 &&
         (rv = nng_stream_listener_listen(made)) == 0)
-        port->socket = made;
+        listener->socket = made;
     else
         nng_stream_listener_free(made);
     return rv;
@@ -360,37 +341,34 @@ static int address_open(struct port *port, const char *scheme, const char *rest)
 /* "*" is IPv6, which takes what comes by IPv4, too, or IPv4 where that is all there is. A name such
    as localhost may stand for both: IPv4 is what people write in figures elsewhere, and who writes
    the name tries both. */
-static int any_open(struct port *port, const char *address)
+static int any_open(struct gm_listener *listener, const char *address)
 {
     const char *rest = address + strlen("tcp://");
     const bool all = *rest == '*';
-    int rv = all ? address_open(port, "tcp://[::]", rest + 1) : address_open(port, "tcp4://", rest);
+    int rv = all ? address_open(listener, "tcp://[::]", rest + 1)
+                 : address_open(listener, "tcp4://", rest);
     if (rv == 0 || rv == NNG_EADDRINUSE || rv == NNG_EPERM)
         return rv;
-    return all ? address_open(port, "tcp://0.0.0.0", rest + 1) : address_open(port, "tcp://", rest);
+    return all ? address_open(listener, "tcp://0.0.0.0", rest + 1)
+               : address_open(listener, "tcp://", rest);
 }
 
-static enum gm_status port_open(struct gm_listener *listener, enum gm_port kind,
-                                const char *address, struct gm_error *err)
+static enum gm_status port_open(struct gm_listener *listener, const char *address,
+                                struct gm_error *err)
 {
-    struct port *port = &listener->ports[kind];
     int number = 0;
     int rv;
-    port->listener = listener;
     gm_nng_init();
-    if ((rv = nng_aio_alloc(&port->accepting, accepted, port)) || (rv = any_open(port, address)) ||
-        (rv = nng_stream_listener_get_int(port->socket, NNG_OPT_TCP_BOUND_PORT, &number)))
+    if ((rv = nng_aio_alloc(&listener->accepting, accepted, listener)) ||
+        (rv = any_open(listener, address)) ||
+        (rv = nng_stream_listener_get_int(listener->socket, NNG_OPT_TCP_BOUND_PORT, &number)))
         return gm_nng_error(
             err, rv, address,
             rv == NNG_EPERM
                 ? "cannot listen (ports below 1024 need the capability CAP_NET_BIND_SERVICE)"
                 : "cannot listen");
-    port->number = (uint16_t)number;
-    gm_socket_watch(gm_socket_find(port->number, 0), SILENCE_S);
-    (void)pthread_mutex_lock(&listener->lock);
-    port->open = true;
-    (void)pthread_cond_broadcast(&listener->changed);
-    (void)pthread_mutex_unlock(&listener->lock);
+    listener->port = (uint16_t)number;
+    gm_socket_watch(gm_socket_find(listener->port, 0), SILENCE_S);
     return GM_OK;
 }
 
@@ -409,7 +387,7 @@ enum gm_status gm_listener_open(const char *address, size_t frame_bytes_max, siz
     listener->connections_max = connections_max;
     listener->handler = handler;
     listener->ctx = ctx;
-    enum gm_status status = port_open(listener, GM_PORT_CONTROL, address, err);
+    enum gm_status status = port_open(listener, address, err);
     if (status == GM_OK && pthread_create(&listener->keeper, NULL, keeper_main, listener) != 0)
         status = gm_error_set(err, GM_NO_MEMORY, "%s: cannot start a thread", address);
     if (status != GM_OK) {
@@ -421,24 +399,15 @@ enum gm_status gm_listener_open(const char *address, size_t frame_bytes_max, siz
     return GM_OK;
 }
 
-enum gm_status gm_listener_add_blob_port(struct gm_listener *listener, const char *address,
-                                         struct gm_error *err)
-{
-    return port_open(listener, GM_PORT_BLOBS, address, err);
-}
-
 void gm_listener_stop(struct gm_listener *listener)
 {
     (void)pthread_mutex_lock(&listener->lock);
     listener->stopped = true;
-    for (int i = 0; i < GM_PORT_COUNT; i++) {
-        if (listener->ports[i].socket != NULL)
-            nng_stream_listener_close(listener->ports[i].socket);
-    }
+    if (listener->socket != NULL)
+        nng_stream_listener_close(listener->socket);
     for (struct connection *at = listener->connections; at != NULL; at = at->next)
         gm_link_close(at->link);
-    while (listener->ports[GM_PORT_CONTROL].accept_runs ||
-           listener->ports[GM_PORT_BLOBS].accept_runs || listener->connections != NULL)
+    while (listener->accept_runs || listener->connections != NULL)
         (void)pthread_cond_wait(&listener->changed, &listener->lock);
     (void)pthread_mutex_unlock(&listener->lock);
 }
@@ -459,17 +428,15 @@ void gm_listener_close(struct gm_listener *listener)
     gm_listener_stop(listener);
     if (listener->kept)
         keeper_end(listener);
-    for (int i = 0; i < GM_PORT_COUNT; i++) {
-        nng_aio_free(listener->ports[i].accepting);
-        if (listener->ports[i].socket != NULL)
-            nng_stream_listener_free(listener->ports[i].socket);
-    }
+    nng_aio_free(listener->accepting);
+    if (listener->socket != NULL)
+        nng_stream_listener_free(listener->socket);
     (void)pthread_cond_destroy(&listener->changed);
     (void)pthread_mutex_destroy(&listener->lock);
     gm_mem_free(listener);
 }
 
-uint16_t gm_listener_port(const struct gm_listener *listener, enum gm_port port)
+uint16_t gm_listener_port(const struct gm_listener *listener)
 {
-    return listener->ports[port].number;
+    return listener->port;
 }

@@ -87,7 +87,7 @@ static const char *refusal_explain(long code)
     if (code == 429)
         return "it limits the rate of connections";
     if (code / 100 == 5)
-        return "it cannot reach the broker, or the broker is too old for WebSocket";
+        return "it cannot reach the broker";
     return "it opens no WebSocket there: check ws:// or wss://, the host, the port and the path";
 }
 

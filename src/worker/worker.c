@@ -535,7 +535,10 @@ void gm_worker_step(struct gm_worker *worker, const struct gm_worker_event *even
     if (!old && worker->command != NULL &&
         (event->kind == GM_WORKER_TASK_DONE || event->kind == GM_WORKER_SEGMENT_OPENED))
         worker->turn.command_failures = 0;
-    if (!old)
+    /* A broker that has restarted under another protocol has ended all leases, without blame. */
+    if (!old && event->status == GM_OUTDATED && gm_worker_lease_held(worker))
+        gm_worker_lease_lost(worker, event, out, event->text);
+    else if (!old)
         event_take(worker, event, out);
     else if (tells_of_loss(worker, event))
         device_lost_before(worker, event, out);

@@ -307,7 +307,9 @@ void gm_worker_drain_give_up(struct gm_worker *worker, const struct gm_worker_ev
 void gm_worker_reply_miss(struct gm_worker *worker, const struct gm_worker_event *event,
                           struct gm_worker_actions *out)
 {
-    if (event->status == GM_UNTRUSTED) {
+    /* A worker waits for an upgrade on either side, but somebody is waiting for a proof. */
+    if (event->status == GM_UNTRUSTED ||
+        (event->status == GM_OUTDATED && worker->config.proof != NULL)) {
         gm_worker_end(worker, out, event->status, event->text);
         return;
     }
@@ -315,8 +317,11 @@ void gm_worker_reply_miss(struct gm_worker *worker, const struct gm_worker_event
         gm_worker_commit_heard(worker, event, out);
         return;
     }
+    /* An upgrade may take days, which must not fill the log. */
+    if (event->status != GM_OUTDATED ||
+        strncmp(worker->hindrance, event->text, GM_WORKER_HINDRANCE_SIZE - 1) != 0)
+        gm_worker_say(worker, out, event->text);
     hindrance_note(worker, event->text);
-    gm_worker_say(worker, out, event->text);
     if (worker->phase == GM_WORKER_RELEASING)
         gm_worker_enter(worker, worker->next, event, out); /* its deadline ends it anyway */
     else if (worker->phase == GM_WORKER_SETTLING && !worker->draining)

@@ -75,15 +75,14 @@ Test(scratch, a_gpu_can_run_a_task_in_the_memory_that_the_broker_asks_for)
         cr_assert_eq(gm_task_memory_estimate_plain(program, &memory, NULL), GM_OK);
         cr_assert_eq(gm_task_memory_estimate_least(program, profile, &memory, NULL), GM_OK);
         for (uint64_t third = 0; third <= 3; third++) {
-            const struct gm_task_room room = {true, memory.host_bytes * third / 3};
+            const uint64_t host_bytes = memory.host_bytes * third / 3;
             struct gm_plan *plan = NULL;
             struct gm_steps steps;
             tuning.warpgroups = third % 2 == 0 ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER;
-            cr_assert_eq(gm_plan_least(program, GM_TRACE_ROOTS, room.host_bytes, &plan, NULL),
-                         GM_OK);
+            cr_assert_eq(gm_plan_least(program, GM_TRACE_ROOTS, host_bytes, &plan, NULL), GM_OK);
             cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
             cr_expect_leq(gm_plan_device_bytes(plan) + steps.scratch_bytes + steps.roots_bytes,
-                          gm_task_memory_needed(&memory, room), "shape %zu", i);
+                          gm_task_memory_needed(&memory, host_bytes), "shape %zu", i);
             gm_steps_fini(&steps);
             gm_plan_free(plan);
         }

@@ -38,6 +38,7 @@ static const struct row frozen[] = {
     {GM_CANCELLED, 18, 9, "CANCELLED"},
     {GM_UNAVAILABLE, 19, 5, "UNAVAILABLE"},
     {GM_PREEMPTED, 20, 75, "PREEMPTED"},
+    {GM_OUTDATED, 21, 3, "OUTDATED"},
 };
 enum { FROZEN_COUNT = sizeof frozen / sizeof *frozen };
 

@@ -90,7 +90,6 @@ struct gm_store *gm_desk_store_copy(const struct gm_desk *desk)
 void gm_desk_init(struct gm_desk *desk)
 {
     memset(desk, 0, sizeof *desk);
-    desk->features = GM_FEATURES_ALL;
     for (uint8_t i = 1; i < 8; i++) {
         uint8_t seed[GM_KEY_SIZE] = {i};
         gm_key_from_seed(&desk->keys[i], seed);
@@ -116,12 +115,27 @@ void gm_desk_fini(struct gm_desk *desk)
     gm_blob_set_fini(&desk->blobs);
 }
 
+/* A story that names no operation means a worker that has all of them. */
+static void operations_default(struct gm_msg_lease_ask *ask)
+{
+    struct gm_op_set set = {{0}};
+    if (memcmp(ask->operations, set.bytes, sizeof set.bytes) != 0)
+        return;
+    gm_op_set_add_known(&set);
+    memcpy(ask->operations, set.bytes, sizeof set.bytes);
+}
+
 void gm_desk_event(struct gm_desk *desk, struct gm_broker_event *event)
 {
+    static _Thread_local struct gm_message ask;
+    if (event->message != NULL && event->message->type == GM_MESSAGE_LEASE_ASK) {
+        ask = *event->message;
+        operations_default(&ask.lease_ask);
+        event->message = &ask;
+    }
     gm_broker_out_reset(&desk->out);
     event->now = (struct gm_broker_time){desk->now_ms, desk->unix_ms, desk->suspended_ms};
     event->handle = ++desk->handle;
-    event->features = desk->features;
     event->random[0] = (uint8_t)desk->handle;
     event->random[1] = (uint8_t)(desk->handle >> 8);
     cr_assert_eq(gm_test_broker_step(desk->broker, event, &desk->out), GM_OK, "%s",

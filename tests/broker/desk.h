@@ -20,7 +20,6 @@ struct gm_desk {
     struct gm_lab *labs[4];
     size_t lab_count;
     uint64_t now_ms, unix_ms, suspended_ms;
-    uint64_t features;                       /* that everybody knows */
     uint64_t budget_nano, price_max;         /* of jobs that are submitted... */
     struct gm_bytes payees, workers, second; /* ...too */
     uint64_t handle;

@@ -43,6 +43,7 @@ bool gm_person_lease(struct gm_person *person, uint8_t request, uint64_t wait_ms
     ask.lease_ask.wait_ms = wait_ms;
     ask.lease_ask.memory_bytes = 1 << 30;
     ask.lease_ask.profiles = GM_PROFILES_ALL;
+    memset(ask.lease_ask.operations, 0xff, GM_OPERATIONS_BYTES);
     gm_person_ask(person, &ask, reply);
     if (reply->message.type == GM_MESSAGE_LEASE)
         return true;

@@ -45,72 +45,24 @@ Test(audit, a_challenge_is_what_the_lease_committed_to_and_stays_the_same)
     story_fini(&story);
 }
 
-enum { BEFORE_OUTPUT_TILES = GM_FEATURE_OUTPUTS - 1 };
-
-/* Older workers refuse a draw that they do not know. They are asked for a full set instead, which
-   earns them no trust unless the seed chose it. */
-Test(audit, a_challenge_has_the_best_draw_that_the_worker_knows)
-{
-    static const struct {
-        uint64_t features;
-        enum gm_challenge_draw draw;
-        enum gm_challenge_kind kind;
-    } cases[] = {
-        {0, GM_CHALLENGE_BY_COST, GM_CHALLENGE_FULL_SET},
-        {BEFORE_OUTPUT_TILES, GM_CHALLENGE_BY_TRAIL, GM_CHALLENGE_FULL_SET},
-        {GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED, GM_CHALLENGE_BY_OUTPUTS, GM_CHALLENGE_TILES},
-        {GM_FEATURES_ALL, GM_CHALLENGE_NEWEST, GM_CHALLENGE_TILES}};
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct story story;
-        struct gm_challenge_token challenge;
-        story_init(&story, 0);
-        struct gm_broker *broker = story.desk.broker;
-        broker->config.audit_full_every = 0;
-        broker->config.audit_whole_every = 0;
-        story.desk.features = cases[i].features;
-        story_begin(&story, GM_DESK_WORKER, 1);
-        story_attest(&story, GM_DESK_WORKER);
-        cr_assert_eq(gm_challenge_token_open(&challenge, story.challenge_token, NULL), GM_OK);
-        cr_assert_eq(challenge.draw, cases[i].draw);
-        cr_assert_eq(challenge.kind, cases[i].kind);
-        gm_broker_task_find(broker->jobs[0], (struct gm_task_id){.kind = GM_TASK_GRADIENT})
-            ->replay = GM_BROKER_UNSEEN;
-        (void)story_deliver(&story, GM_DESK_WORKER, 2);
-        cr_assert_eq(broker->jobs[0]->tally.audits, 1);
-        cr_assert_eq(story_standing(&story, GM_DESK_WORKER).verified_flops, 0);
-        story_fini(&story);
-    }
-}
-
-/* What they cannot be asked for is made up by replays of one result in two, and whoever looks at
-   the job is told. */
-Test(audit, results_of_older_workers_are_replayed_more_often)
+Test(audit, a_challenge_has_the_newest_draw_and_a_few_tiles_earn_no_trust)
 {
     struct story story;
-    unsigned replayed = 0;
-    story_init(&story, 0); /* nobody is new */
-    struct gm_desk *desk = &story.desk;
-    desk->features = BEFORE_OUTPUT_TILES;
-    struct gm_broker_job *job = desk->broker->jobs[0];
-    struct gm_broker_lease lease = {.key = desk->keys[GM_DESK_WORKER].public_key,
-                                    .task = {.kind = GM_TASK_GRADIENT}};
-    struct gm_broker_event event = {.features = BEFORE_OUTPUT_TILES};
-    job->recipe.replay_ppm = 0;
-    desk->broker->event = &event;
-    for (unsigned i = 0; i < 400; i++) {
-        struct gm_broker_task task = {.id = lease.task};
-        memcpy(event.random, &i, sizeof i);
-        desk->broker->drawn = 0;
-        gm_broker_replay_draw(desk->broker, job, &lease, &task);
-        replayed += task.replay == GM_BROKER_FORCED;
-    }
-    desk->broker->event = NULL;
-    cr_assert(replayed > 160 && replayed < 240, "%u of 400", replayed);
+    struct gm_challenge_token challenge;
+    story_init(&story, 0);
+    struct gm_broker *broker = story.desk.broker;
+    broker->config.audit_full_every = 0;
+    broker->config.audit_whole_every = 0;
     story_begin(&story, GM_DESK_WORKER, 1);
-    char text[GM_WIRE_TEXT_MAX + 1] = "";
-    const struct gm_bytes said = gm_desk_job(desk, story.job).text;
-    memcpy(text, said.data, said.size_bytes);
-    cr_assert_not_null(strstr(text, "older workers"), "%s", text);
+    story_attest(&story, GM_DESK_WORKER);
+    cr_assert_eq(gm_challenge_token_open(&challenge, story.challenge_token, NULL), GM_OK);
+    cr_assert_eq(challenge.draw, GM_CHALLENGE_NEWEST);
+    cr_assert_eq(challenge.kind, GM_CHALLENGE_TILES);
+    gm_broker_task_find(broker->jobs[0], (struct gm_task_id){.kind = GM_TASK_GRADIENT})->replay =
+        GM_BROKER_UNSEEN;
+    (void)story_deliver(&story, GM_DESK_WORKER, 2);
+    cr_assert_eq(broker->jobs[0]->tally.audits, 1);
+    cr_assert_eq(story_standing(&story, GM_DESK_WORKER).verified_flops, 0);
     story_fini(&story);
 }
 

@@ -126,35 +126,3 @@ Test(best_segments, segments_end_where_the_job_saves)
         cr_assert_not_null(gm_broker_kept_find(market_job(&market), step));
     story_fini(&market.story);
 }
-
-static void shard_lease_expect(uint64_t features)
-{
-    struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK,
-                             .lease_ask = {.request = {1},
-                                           .memory_bytes = 1 << 30,
-                                           .profiles = GM_PROFILES_ALL,
-                                           .segment_bytes = 1 << 30}};
-    market.story.desk.features = features;
-    const struct gm_message *reply;
-    while ((reply = market_ask(&market, FIRST, &ask))->type == GM_MESSAGE_LEASE_NONE) {
-        cr_assert_lt(++ask.lease_ask.request[0], 100);
-        (void)gm_desk_lease(&market.story.desk, HOUSE, ask.lease_ask.request[0]);
-        market_wait(&market, 5, NULL);
-    }
-    cr_assert(reply->type == GM_MESSAGE_LEASE && reply->lease.segment == 0, "it gets a shard");
-    story_fini(&market.story);
-}
-
-Test(best_segments, an_older_worker_gets_no_segment_whose_recipe_it_could_not_read)
-{
-    job_open(0, 2);
-    shard_lease_expect(GM_FEATURE_BEST - 1);
-}
-
-Test(best_segments, nor_one_whose_evaluations_have_several_tasks)
-{
-    struct gm_lab_options options = market_options(400);
-    options.evaluate_tasks = 2;
-    market_open(&market, &options, 0);
-    shard_lease_expect(GM_FEATURE_VERSION_3 - 1);
-}

@@ -121,7 +121,8 @@ Test(fleet, a_disk_must_hold_the_data)
     job->sizes.data_bytes = GIB;
     cr_assert_not(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){.disk_bytes = GIB - 1}));
     cr_assert(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){.disk_bytes = GIB}));
-    cr_assert(is_leased(GM_DESK_OTHER, (struct gm_msg_lease_ask){0}), "an older worker");
+    cr_assert(is_leased(GM_DESK_OTHER, (struct gm_msg_lease_ask){0}),
+              "a worker that names no disk");
 }
 
 Test(fleet, a_trouble_is_shown_while_it_is_repeated)

@@ -114,26 +114,6 @@ Test(moved, the_new_broker_runs_all_tasks_of_the_evaluation_that_was_pending)
     gm_lab_fini(&lab);
 }
 
-Test(moved, a_client_that_cannot_read_the_recipe_is_told_to_update)
-{
-    struct gm_message ask = {.type = GM_MESSAGE_STATE_ASK, .state_ask = {.step = UINT64_MAX}};
-    struct gm_lab_options options = usual;
-    struct gm_desk desk;
-    struct gm_lab lab;
-    struct gm_hash state[TENSORS_MAX];
-    options.evaluate_every = STEP;
-    options.evaluate_tasks = 3;
-    gm_lab_init(&lab, &options);
-    gm_desk_init(&desk);
-    gm_desk_submit(&desk, &lab, ask.state_ask.job);
-    job_run(&desk, &lab, ask.state_ask.job, 1, state);
-    desk.features &= ~GM_FEATURE_VERSION_3;
-    const struct gm_message *reply = gm_desk_ask(&desk, GM_DESK_REQUESTER, &ask);
-    cr_assert(reply->type == GM_MESSAGE_ERROR && reply->error.status == GM_UNSUPPORTED);
-    gm_desk_fini(&desk);
-    gm_lab_fini(&lab);
-}
-
 /* Submits a moved job that lacks `less` of its tensors, and returns the status of the broker's
    refusal. */
 static enum gm_status move_refusal_status(uint32_t step, uint32_t less, bool with_state)

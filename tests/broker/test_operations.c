@@ -1,9 +1,7 @@
-/* Tests tensor operations and operands that an earlier release lacks. Its workers must not get such
-   tasks, and its brokers must not be sent such jobs. */
+/* A worker gets no task with an operation or operand that it has not announced. */
 #include "gm_test.h"
 
 #include "broker/devices/fit.h"
-#include "client/market.h"
 #include "train/compose/compose.h"
 
 enum kind { CAUSAL, MASKED, PACKED, SHARED };
@@ -38,7 +36,7 @@ static bool is_task_given(enum kind kind, const struct gm_op_set *worker)
     struct gm_broker_job job = {.work = 0};
     gm_op_set_add_program(&job.needs.operations[GM_TASK_GRADIENT], program);
     gm_program_free(program);
-    return gm_broker_knows(NULL, worker, &job, GM_TASK_GRADIENT);
+    return gm_broker_knows(worker, &job, GM_TASK_GRADIENT);
 }
 
 Test(operations, a_worker_that_knows_every_operation_but_not_the_operand_first_is_not_given_it)
@@ -49,9 +47,7 @@ Test(operations, a_worker_that_knows_every_operation_but_not_the_operand_first_i
         if (gm_op_find((uint64_t)op) != NULL)
             gm_op_set_add(&old, (enum gm_op)op);
     }
-    cr_assert(is_task_given(CAUSAL, &gm_op_set_first));
     cr_assert(is_task_given(CAUSAL, &old));
-    cr_assert(!is_task_given(MASKED, &gm_op_set_first));
     cr_assert(!is_task_given(MASKED, &old));
     cr_assert(is_task_given(MASKED, &now));
 }
@@ -65,75 +61,6 @@ Test(operations, a_worker_that_cannot_slice_words_is_given_no_shared_prefixes)
     cr_assert(is_task_given(PACKED, &old));
     cr_assert(!is_task_given(SHARED, &old));
     cr_assert(is_task_given(SHARED, &now));
-}
-
-static const char *missing_feature_text(enum kind gradient, enum kind evaluate, uint64_t features)
-{
-    const struct gm_composed composed = {.programs = {.gradient = attention_program(gradient),
-                                                      .evaluate = attention_program(evaluate)}};
-    const char *what = gm_market_broker_lacks(&composed, features);
-    gm_program_free(composed.programs.gradient);
-    gm_program_free(composed.programs.evaluate);
-    return what == NULL ? "nothing" : what;
-}
-
-Test(operations, an_old_broker_is_refused_for_shared_prefixes_in_steps_or_evaluations)
-{
-    const uint64_t old = GM_FEATURE_VERSION_3 - 1;
-    cr_assert_str_eq(missing_feature_text(PACKED, PACKED, old), "nothing");
-    cr_assert_str_eq(missing_feature_text(SHARED, PACKED, old), "version 3 of the job file");
-    cr_assert_str_eq(missing_feature_text(PACKED, SHARED, old), "version 3 of the job file");
-    cr_assert_str_eq(missing_feature_text(SHARED, SHARED, GM_FEATURES_ALL), "nothing");
-}
-
-Test(operations, an_old_broker_is_refused_for_those_of_any_program_of_a_job)
-{
-    const uint64_t old = GM_FEATURE_BEST - 1;
-    cr_assert_str_eq(missing_feature_text(CAUSAL, CAUSAL, old), "nothing");
-    cr_assert_str_eq(missing_feature_text(MASKED, CAUSAL, old), "newer operations for its model");
-    cr_assert_str_eq(missing_feature_text(CAUSAL, MASKED, old), "newer operations for its model");
-    cr_assert_str_eq(missing_feature_text(PACKED, PACKED, old), "data.packing");
-    cr_assert_str_eq(missing_feature_text(MASKED, PACKED, GM_FEATURES_ALL), "nothing");
-}
-
-Test(operations, an_old_broker_is_refused_for_an_evaluation_of_several_tasks)
-{
-    struct gm_composed composed = {.recipe.evaluate_tasks = 1,
-                                   .programs.gradient = attention_program(CAUSAL)};
-    cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURE_VERSION_3 - 1));
-    composed.recipe.evaluate_tasks = 2;
-    cr_assert_str_eq(gm_market_broker_lacks(&composed, GM_FEATURE_VERSION_3 - 1),
-                     "version 3 of the job file");
-    cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURES_ALL));
-    gm_program_free(composed.programs.gradient);
-}
-
-Test(operations, an_old_broker_is_refused_for_diloco)
-{
-    const struct gm_composed composed = {.recipe.diloco.replicas = 2,
-                                         .programs.gradient = attention_program(CAUSAL)};
-    cr_assert_str_eq(gm_market_broker_lacks(&composed, GM_FEATURE_DILOCO - 1), "train.diloco");
-    cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURES_ALL));
-    gm_program_free(composed.programs.gradient);
-}
-
-Test(operations, an_old_broker_is_refused_for_experts)
-{
-    struct gm_composed composed = {.model = NULL};
-    struct gm_builder *b = gm_builder_new();
-    const uint64_t dims[] = {4, 4};
-    const struct gm_tensor_desc square = gm_tensor_desc_make(GM_DTYPE_F32, 2, dims);
-    const gm_value x = gm_builder_input(b, GM_SOURCE_DATA, "x", square);
-    const gm_value w = gm_builder_input(b, GM_SOURCE_FROZEN, "w", square);
-    const gm_value index = gm_builder_node(b, GM_OP_ROUTE, 1, &x, (uint64_t[]){1, 0}, 0, NULL) + 1;
-    gm_builder_output(b, "y",
-                      gm_builder_node(b, GM_OP_EXPERT_MATMUL, 3, (gm_value[]){x, w, index},
-                                      (uint64_t[]){4, 1}, 0, NULL));
-    cr_assert_eq(gm_builder_finish(b, &composed.programs.gradient, NULL), GM_OK);
-    cr_assert_str_eq(gm_market_broker_lacks(&composed, GM_FEATURE_EXPERTS - 1),
-                     "mixtures of experts");
-    cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURES_ALL));
-    gm_program_free(composed.programs.gradient);
 }
 
 /* Returns a program that uses permute if bit 0 of `set` is set, and softmax if bit 1 is. */
@@ -151,10 +78,8 @@ static struct gm_program *graph_program(uint32_t set)
     return program;
 }
 
-Test(operations, older_peers_get_an_exported_graph_only_if_it_has_neither_permute_nor_softmax)
+Test(operations, a_worker_without_permute_and_softmax_gets_no_graph_with_either)
 {
-    static const char *const names[] = {"nothing", "the operation permute", "the operation softmax",
-                                        "the operations permute and softmax"};
     static const enum gm_op added[] = {GM_OP_PERMUTE, GM_OP_SOFTMAX, GM_OP_SOFTMAX_GRAD};
     struct gm_op_set now = {{0}};
     gm_op_set_add_known(&now);
@@ -165,11 +90,8 @@ Test(operations, older_peers_get_an_exported_graph_only_if_it_has_neither_permut
         const struct gm_composed composed = {.programs.gradient = graph_program(set)};
         struct gm_broker_job job = {.work = 0};
         gm_op_set_add_program(&job.needs.operations[GM_TASK_GRADIENT], composed.programs.gradient);
-        cr_assert(gm_broker_knows(NULL, &now, &job, GM_TASK_GRADIENT));
-        cr_assert_eq(gm_broker_knows(NULL, &old, &job, GM_TASK_GRADIENT), set == 0);
-        const char *what = gm_market_broker_lacks(&composed, GM_FEATURE_SOFTMAX - 1);
-        cr_assert_str_eq(what == NULL ? "nothing" : what, names[set]);
-        cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURES_ALL));
+        cr_assert(gm_broker_knows(&now, &job, GM_TASK_GRADIENT));
+        cr_assert_eq(gm_broker_knows(&old, &job, GM_TASK_GRADIENT), set == 0);
         gm_program_free(composed.programs.gradient);
     }
 }

@@ -218,8 +218,6 @@ Test(profile, tensor_cores_are_given_the_shards_of_their_own_profile_first)
     }
 }
 
-static const uint64_t RELEASE_BEFORE = GM_FEATURE_SECAGG_V2 - 1;
-
 /* A broker with a job whose first state is still to be computed. */
 static void versions_open(struct gm_desk *desk, struct gm_lab *lab, enum gm_profile profile)
 {
@@ -243,97 +241,26 @@ static void hello_say(struct gm_desk *desk, enum gm_profile native)
     cr_assert_eq(gm_desk_ask(desk, GM_DESK_WORKER, &hello)->type, GM_MESSAGE_HELLO_OK);
 }
 
-/* The reply to a worker of these features and tensor cores, once the first gradient is ready. */
-static bool gradient_is_given(enum gm_profile profile, uint64_t features, enum gm_profile native)
+/* The reply to a worker of these tensor cores, once the first gradient is ready. */
+static bool gradient_is_given(enum gm_profile profile, enum gm_profile native)
 {
     struct gm_desk desk;
     struct gm_lab lab;
     versions_open(&desk, &lab, profile);
     cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, 100), GM_VERDICT_ACCEPTED);
-    desk.features = features;
     hello_say(&desk, native);
     const struct gm_message *reply = gm_desk_lease(&desk, GM_DESK_WORKER, 1);
     const bool given = reply->type == GM_MESSAGE_LEASE;
-    cr_assert(given || text_has(reply->lease_none.reason, "need a newer gradmill"));
     gm_desk_fini(&desk);
     gm_lab_fini(&lab);
     return given;
 }
 
-/* Who is given no task that it would get wrong cannot be accused for one. */
-Test(profile, a_worker_of_an_earlier_release_is_given_only_what_it_computes_right)
+Test(profile, a_device_is_given_the_profiles_that_it_has_to_emulate)
 {
-    const uint64_t now = GM_FEATURES_ALL, before = GM_FEATURE_TENSOR_2 - 1;
-    cr_assert(gradient_is_given(GM_PROFILE_TENSOR24, now, GM_PROFILE_TENSOR25));
-    cr_assert(gradient_is_given(GM_PROFILE_TENSOR25_1, now, GM_PROFILE_TENSOR25));
-    cr_assert(!gradient_is_given(GM_PROFILE_TENSOR24, before, GM_PROFILE_EXACT));
-    cr_assert(gradient_is_given(GM_PROFILE_TENSOR25_1, before, GM_PROFILE_EXACT));
-    cr_assert(gradient_is_given(GM_PROFILE_TENSOR24_1, before, GM_PROFILE_TENSOR25_1));
-    cr_assert(gradient_is_given(GM_PROFILE_EXACT, before, GM_PROFILE_TENSOR25_1));
-    /* It would use its tensor cores, which follow version 2. */
-    cr_assert(!gradient_is_given(GM_PROFILE_TENSOR25_1, before, GM_PROFILE_TENSOR25_1));
-}
-
-static void expect_needed(enum gm_profile profile, uint64_t feature)
-{
-    const struct gm_lab_options options = {.name = "qlora",
-                                           .profile = profile,
-                                           .step_count = 1,
-                                           .shard_count = 2,
-                                           .checkpoint_every = 1,
-                                           .quantized = true,
-                                           .diverge_step = UINT32_MAX};
-    struct gm_desk desk;
-    struct gm_lab lab;
-    uint8_t job[GM_ID_BYTES];
-    gm_lab_init(&lab, &options);
-    gm_desk_init(&desk);
-    gm_desk_submit(&desk, &lab, job);
-    cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, 100), GM_VERDICT_ACCEPTED);
-    desk.features = GM_FEATURES_ALL & ~feature;
-    hello_say(&desk, GM_PROFILE_EXACT);
-    const struct gm_message *reply = gm_desk_lease(&desk, GM_DESK_WORKER, 1);
-    cr_assert_eq(reply->type, GM_MESSAGE_LEASE_NONE);
-    cr_assert(text_has(reply->lease_none.reason, "need a newer gradmill"));
-    desk.features = GM_FEATURES_ALL;
-    hello_say(&desk, GM_PROFILE_EXACT);
-    cr_assert_eq(gm_desk_lease(&desk, GM_DESK_WORKER, 2)->type, GM_MESSAGE_LEASE);
-    gm_desk_fini(&desk);
-    gm_lab_fini(&lab);
-}
-
-Test(profile, quantized_weights_go_only_to_workers_that_decode_them)
-{
-    expect_needed(GM_PROFILE_EXACT, GM_FEATURE_QUANT);
-}
-
-Test(profile, int8_goes_only_to_workers_that_know_it)
-{
-    expect_needed(GM_PROFILE_INT8, GM_FEATURE_INT8);
-}
-
-/* A worker does not repeat HELLO when the broker restarts, unless it is sent to a desk. */
-Test(profile, a_restarted_broker_learns_of_old_tensor_cores_before_it_gives_version_1)
-{
-    static const enum gm_profile natives[] = {GM_PROFILE_TENSOR25_1, GM_PROFILE_EXACT};
-    for (size_t i = 0; i < sizeof natives / sizeof *natives; i++) {
-        struct gm_desk desk;
-        struct gm_lab lab;
-        versions_open(&desk, &lab, GM_PROFILE_TENSOR25_1);
-        cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, 100), GM_VERDICT_ACCEPTED);
-        desk.features = RELEASE_BEFORE;
-        hello_say(&desk, natives[i]);
-        gm_desk_restart(&desk);
-        const struct gm_message *reply = gm_desk_lease(&desk, GM_DESK_WORKER, 1);
-        cr_assert_eq(reply->type, GM_MESSAGE_LEASE_NONE);
-        cr_assert_eq(reply->lease_none.partition, 1);
-        hello_say(&desk, natives[i]);
-        reply = gm_desk_lease(&desk, GM_DESK_WORKER, 2);
-        cr_assert_eq(reply->type == GM_MESSAGE_LEASE, natives[i] == GM_PROFILE_EXACT);
-        cr_assert(reply->type == GM_MESSAGE_LEASE || reply->lease_none.partition == 0);
-        gm_desk_fini(&desk);
-        gm_lab_fini(&lab);
-    }
+    cr_assert(gradient_is_given(GM_PROFILE_TENSOR24, GM_PROFILE_TENSOR25));
+    cr_assert(gradient_is_given(GM_PROFILE_TENSOR25_1, GM_PROFILE_TENSOR25));
+    cr_assert(gradient_is_given(GM_PROFILE_INT8, GM_PROFILE_EXACT));
 }
 
 Test(profile, a_restarted_broker_asks_idle_and_busy_workers_for_hello)
@@ -351,37 +278,6 @@ Test(profile, a_restarted_broker_asks_idle_and_busy_workers_for_hello)
     cr_assert_eq(gm_desk_lease(&desk, GM_DESK_WORKER, 3)->lease.hello, 0);
     gm_desk_fini(&desk);
     gm_lab_fini(&lab);
-}
-
-/* Machines that share a key are upgraded one after the other. */
-Test(profile, workers_of_two_releases_under_one_key_are_told_apart)
-{
-    for (uint8_t old = 0; old < 2; old++) {
-        struct gm_desk desk;
-        struct gm_lab lab;
-        versions_open(&desk, &lab, GM_PROFILE_TENSOR24);
-        for (uint8_t slot = 0; slot < 2; slot++) {
-            const struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK,
-                                           .lease_ask = {.request = {1},
-                                                         .slot = slot,
-                                                         .slot_first = slot,
-                                                         .memory_bytes = 1 << 30,
-                                                         .profiles = GM_PROFILES_ALL,
-                                                         .wait_ms = 10000}};
-            struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
-                                            .peer = desk.keys[GM_DESK_WORKER].public_key,
-                                            .message = &ask};
-            desk.features = slot == old ? RELEASE_BEFORE : GM_FEATURES_ALL;
-            gm_desk_event(&desk, &event);
-        }
-        cr_assert_eq(desk.broker->parked_count, 2);
-        desk.features = GM_FEATURES_ALL;
-        cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, 100), GM_VERDICT_ACCEPTED);
-        cr_assert_eq(desk.broker->parked_count, 1, "the old release is in slot %d", old);
-        cr_assert_eq(desk.broker->parked[0].slot, old);
-        gm_desk_fini(&desk);
-        gm_lab_fini(&lab);
-    }
 }
 
 Test(profile, a_device_has_a_rate_for_its_tensor_cores_and_a_slow_one_for_the_others)

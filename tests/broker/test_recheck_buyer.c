@@ -9,7 +9,6 @@
 #include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
 #include "job/move.h"
-#include "message/reasons.h"
 #include "recheck_story.h"
 #include "trust/blake3/blake3.h"
 
@@ -48,27 +47,6 @@ static void roots_get(struct story *story, uint64_t step, struct gm_hash out[sta
     cr_assert_eq(reply->type, GM_MESSAGE_STATE_INFO);
     cr_assert_leq(reply->state_info.roots.size_bytes, TENSORS_MAX * sizeof *out);
     memcpy(out, reply->state_info.roots.data, reply->state_info.roots.size_bytes);
-}
-
-Test(recheck_buyer, an_older_client_gets_doubtful_weights_but_no_report_and_no_state_to_move)
-{
-    struct story story;
-    struct gm_hash whole[TENSORS_MAX], given[TENSORS_MAX];
-    struct gm_message audit = {.type = GM_MESSAGE_JOB_AUDIT_ASK};
-    costly_lie_catch(&story);
-    const uint32_t params = story.lab.recipe.param_count;
-    memcpy(audit.job_audit_ask.job, story.job, GM_ID_BYTES);
-    cr_assert_eq(gm_desk_ask(&story.desk, BUYER, &audit)->type, GM_MESSAGE_JOB_AUDIT);
-    const uint64_t clean_step = info(&story).clean_step;
-    roots_get(&story, UINT64_MAX, whole);
-    story.desk.features &= ~(uint64_t)GM_FEATURE_RECHECK;
-    story_expect_error(gm_desk_ask(&story.desk, BUYER, &audit), GM_UNTRUSTED);
-    roots_get(&story, UINT64_MAX, given);
-    cr_assert_arr_eq(given, whole, params * sizeof *given);
-    cr_assert_not(gm_hash_equal(&given[params], &whole[params]));
-    story_expect_error(state_ask(&story, FOUND - 1), GM_UNTRUSTED);
-    cr_assert_eq(state_ask(&story, clean_step)->type, GM_MESSAGE_STATE_INFO);
-    story_fini(&story);
 }
 
 static const struct gm_message *state_submit(struct story *story, uint32_t step)
@@ -121,7 +99,7 @@ Test(recheck_buyer, status_and_explain_are_about_the_newest_state)
     cr_assert_neq(job_of(&story)->losses.last, before.loss_last);
     cr_assert_eq(info(&story).loss_last, before.loss_last);
     cr_assert_eq(info(&story).loss_validation, before.loss_validation);
-    cr_assert(status_says(&story, GM_JOB_WRONG_TEXT));
+    cr_assert(status_says(&story, ", so these are wrong"));
     const struct gm_message ask = {.type = GM_MESSAGE_EXPLAIN_ASK,
                                    .explain_ask = {.what = {story.job, GM_ID_BYTES}}};
     const struct gm_bytes said = gm_desk_ask(&story.desk, BUYER, &ask)->explain.text;

@@ -192,14 +192,13 @@ static uint64_t announce_all(struct gm_person *person, const struct gm_lab *lab,
 Test(runner, a_name_opens_no_blob_that_one_has_not_brought)
 {
     struct office office;
-    struct gm_person owner, reader, old;
+    struct gm_person owner, reader;
     struct gm_lab lab;
     uint8_t job[GM_ID_BYTES];
     uint64_t sent;
     office_init(&office);
     gm_person_init(&owner, REQUESTER, office.port, &office.key.public_key);
     gm_person_init(&reader, STRANGER, office.port, &office.key.public_key);
-    gm_person_init(&old, STRANGER + 1, office.port, &office.key.public_key);
     office_lab(&lab);
     office_submit(&owner, &lab, job);
 
@@ -215,25 +214,9 @@ Test(runner, a_name_opens_no_blob_that_one_has_not_brought)
         gm_transfer_ask(&reader.transfer, GM_PORT_BLOBS, &show, GM_MESSAGE_OK, &reply, NULL),
         GM_REFUSED, "anything shows that one holds it");
 
-    /* Who does not know how to show it sends all of it again. */
-    gm_client_close(old.client);
-    char address[64];
-    snprintf(address, sizeof address, "tcp://127.0.0.1:%u", office.port);
-    struct gm_client_config config = {.address = address,
-                                      .key = &old.key,
-                                      .broker = office.key.public_key,
-                                      .unknown = GM_FEATURES_ALL};
-    cr_assert_eq(gm_client_open(&config, &old.client, NULL), GM_OK);
-    old.transfer.client = old.client;
-    cr_assert_eq(announce_all(&old, &lab, &sent), 0);
-    cr_assert_ge(sent, lab.file_count);
-    cr_assert_eq(submit_try(&old, &lab), GM_MESSAGE_ERROR);
-
-    office_submit(&old, &lab, job);
     office_submit(&reader, &lab, job);
     gm_person_fini(&owner);
     gm_person_fini(&reader);
-    gm_person_fini(&old);
     gm_lab_fini(&lab);
     office_fini(&office);
 }

@@ -7,7 +7,6 @@
 #include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
 #include "broker/verify/audit.h"
-#include "message/reasons.h"
 #include "segment_story.h"
 
 static struct market market;

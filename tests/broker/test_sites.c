@@ -129,7 +129,7 @@ Test(sites, each_gets_the_task_about_its_data_and_no_other)
     scene_close(&s);
 }
 
-Test(sites, the_status_names_the_dataset_of_an_outdated_site)
+Test(sites, the_status_names_the_dataset_of_a_site_that_is_not_admitted)
 {
     static const char line[] =
         "xrays:u8[1,28,28]:10:5000:"
@@ -142,11 +142,9 @@ Test(sites, the_status_names_the_dataset_of_an_outdated_site)
     cr_assert_eq(gm_card_parse(&card, text, NULL), GM_OK);
     struct gm_broker_job *job = s.desk.broker->jobs[0];
     const struct gm_hash root = job->recipe.sites[2] = gm_card_root(&card);
-    job->recipe.sum_version = GM_SECAGG_V2;
-    job->needs.features[GM_TASK_GRADIENT] |= GM_FEATURE_SECAGG_V2;
+    cr_assert_eq(gm_broker_text_set(&job->workers, gm_message_text("others")), GM_OK);
     cr_assert_eq(gm_broker_sites_sort(job), GM_OK);
 
-    s.desk.features = GM_FEATURE_SECAGG_V2 - 1;
     const struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK,
                                    .lease_ask = {.wait_ms = 1000,
                                                  .profiles = GM_PROFILES_ALL,

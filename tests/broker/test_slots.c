@@ -372,25 +372,6 @@ Test(slots, a_worker_that_has_only_said_hello_is_not_called_too_old)
     gm_lab_fini(&lab);
 }
 
-Test(slots, a_long_task_goes_to_nobody_who_takes_short_messages_alone)
-{
-    struct gm_desk desk;
-    struct gm_lab lab;
-    uint8_t job[GM_ID_BYTES];
-    struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK};
-    desk_ready(&desk, &lab, GM_PROFILE_EXACT, job);
-    desk.broker->jobs[0]->needs.features[GM_TASK_GRADIENT] = GM_FEATURE_LONG;
-    ask.lease_ask =
-        (struct gm_msg_lease_ask){.request = {1}, .memory_bytes = 1 << 30, .profiles = EXACT};
-    desk.features = GM_FEATURES_ALL & ~(uint64_t)GM_FEATURE_LONG;
-    cr_assert(declined(gm_desk_ask(&desk, GM_DESK_WORKER, &ask), "newer gradmill"));
-    ask.lease_ask.request[0] = 2;
-    desk.features = GM_FEATURES_ALL;
-    cr_assert_eq(gm_desk_ask(&desk, GM_DESK_WORKER, &ask)->type, GM_MESSAGE_LEASE);
-    gm_desk_fini(&desk);
-    gm_lab_fini(&lab);
-}
-
 /* Also of a job whose tasks are all taken just now: what an owner is told does not change from one
    second to the next. */
 Test(slots, who_offers_too_little_is_told_what_would_fit)

@@ -7,7 +7,6 @@
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 #include "broker/verify/audit.h"
-#include "message/reasons.h"
 #include "segment_story.h"
 
 enum { STEPS = 21, LONG = STEPS - 1, FORGED = 7 }; /* one long segment, and the last step */
@@ -214,17 +213,6 @@ Test(twins, a_twin_that_stops_without_uploading_is_not_paid)
     story_expect_error(run_upload(&market, &twin), GM_NOT_FOUND);
     market_wait(&market, 2000, NULL);
     cr_assert_eq(market_earned(&market, SECOND), 0);
-}
-
-Test(twins, an_older_twin_that_stops_is_replaced_from_the_start)
-{
-    first_and_twin_begin();
-    run_deliver(&market, &first);
-    market.story.desk.features = GM_FEATURE_EVIDENCE - 1;
-    twin_stop(6);
-    cr_assert(!twin.wants_state && market_earned(&market, SECOND) == 0);
-    twin_begin(SECOND, &twin);
-    cr_assert_eq(twin.plan.first, 0);
 }
 
 Test(twins, a_forgery_after_a_twins_state_is_disputed_from_there)
@@ -445,19 +433,6 @@ Test(twins, a_twin_that_invents_its_roots_earns_nothing_when_the_first_worker_le
     run_deliver(&market, &other);
     cr_assert_eq(job_info().disputes, 1);
     cr_assert_eq(market_earned(&market, SECOND), 0);
-}
-
-Test(twins, an_older_worker_replays_with_audits_once_the_state_has_arrived)
-{
-    first_worker_begin();
-    market.story.desk.features = GM_FEATURE_TWINS - 1;
-    cr_assert_not(run_begin(&market, SECOND, &other));
-    run_deliver(&market, &first);
-    cr_assert(run_begin(&market, SECOND, &other));
-    cr_assert(other.plan.purpose == GM_SEGMENT_REPLAY && !other.plan.untraced);
-    cr_assert_gt(other.plan.audit_ppm, 0);
-    run_deliver(&market, &other);
-    expect_job_ends_correctly(FIRST, SECOND);
 }
 
 Test(twins, a_cancelled_job_pays_both_for_the_steps_that_they_share)

@@ -133,7 +133,7 @@ static enum gm_status serve(char **argv, struct gm_buf *token, struct gm_error *
                                             .ctx = token,
                                             .open_bytes_max = 1 << 20};
     GM_TRY(gm_server_open(&config, &server, err));
-    (void)printf("%u\n", gm_server_port(server, GM_PORT_CONTROL));
+    (void)printf("%u\n", gm_server_port(server));
     (void)fflush(stdout);
     while (getchar() != EOF)
         continue;

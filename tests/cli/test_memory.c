@@ -304,8 +304,7 @@ static void needed_memory_check(const struct gm_program *program,
 {
     struct gm_plan *plan;
     struct gm_exec_memory taken;
-    const uint64_t needed_bytes =
-        gm_task_memory_needed(memory, (struct gm_task_room){true, host_bytes});
+    const uint64_t needed_bytes = gm_task_memory_needed(memory, host_bytes);
     struct gm_device *device =
         device_open((struct gm_device_options){.host_memory_bytes = host_bytes});
     cr_assert_eq(gm_exec_plan(device, program, GM_PROFILE_EXACT, GM_TRACE_ROOTS, needed_bytes,
@@ -330,8 +329,6 @@ Test(memory, a_worker_can_plan_within_what_the_broker_asks_of_it)
         const struct gm_task_memory memory = task_memory(program);
         cr_assert(memory.offloaded_bytes < memory.least_bytes &&
                   memory.least_bytes < memory.plain_bytes);
-        cr_assert_eq(gm_task_memory_needed(&memory, (struct gm_task_room){false, UINT64_MAX}),
-                     memory.plain_bytes, "an earlier release does not recompute");
         for (uint64_t k = 0; k <= HOST_STEPS; k++)
             needed_memory_check(program, &memory, memory.host_bytes * k / HOST_STEPS);
         job_close(&job);

@@ -26,7 +26,11 @@ gm_program(NAME e2e_at_once SOURCES at_once.c DEPENDS gm_hw)
 gm_program(NAME e2e_doctor SOURCES doctor.c DEPENDS gm_broker_server)
 gm_program(NAME e2e_slander SOURCES slander.c DEPENDS gm_trust)
 
+# The program as a later release would be, with another protocol number.
+gm_program(NAME e2e_later SOURCES later.c $<TARGET_OBJECTS:gradmill> DEPENDS $<TARGET_PROPERTY:gradmill,LINK_LIBRARIES>)
+
 e2e_story(same_hash)
+e2e_story(protocol HELPER e2e_later LABELS ci_once)
 e2e_story(best LABELS ci)
 e2e_story(join LABELS asan)
 e2e_story(operator)

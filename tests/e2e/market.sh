@@ -132,12 +132,12 @@ key_make() { "$gradmill" key new "$dir/$1.key" >/dev/null || fail "no key for $1
 
 key_hex() { sed -n '/^[0-9a-f]\{64\}/p' "$dir/$1.key.pub" | head -n 1; }
 
-# Two free ports, for control and blobs. Not those that the system gives to outgoing connections: one
+# A free port. Not one of those that the system gives to outgoing connections: one
 # of these could take a broker's port while it is dead. Tests that start together have neighbouring
 # process ids, and many use the next few ports too, so the draws lie 14 apart.
 port_draw() {
     port=$((10000 + $$ * 7 % 10000 * 2))
-    while port_taken "$port" || port_taken $((port + 1)); do
+    while port_taken "$port"; do
         port=$((port + 14))
     done
     address=tcp://127.0.0.1:$port

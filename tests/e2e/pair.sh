@@ -22,7 +22,7 @@ pair_open() {
     replica_start
     first=$address
     port=$((port + 2))
-    while port_taken "$port" || port_taken $((port + 1)); do
+    while port_taken "$port"; do
         port=$((port + 2))
     done
     second=tcp://127.0.0.1:$port

@@ -30,7 +30,7 @@ refused 4 "$address: cannot listen: Address in use" --listen "$address" --dir "$
 refused 6 "$dir/broker/state.db: .*in use" --listen tcp://127.0.0.1:0 --dir "$dir/broker"
 refused 4 "$dir/text.txt/x: cannot create folder" --listen tcp://127.0.0.1:0 --dir "$dir/text.txt/x"
 
-# Garbage on both ports while a job runs.
+# Garbage on the port while a job runs.
 job_submit noisy
 port=${address##*:}
 throws=0

@@ -27,7 +27,7 @@ addresses=$address
 ports=$port
 for _ in two three; do
     port=$((port + 2))
-    while port_taken "$port" || port_taken $((port + 1)); do
+    while port_taken "$port"; do
         port=$((port + 2))
     done
     addresses=$addresses,tcp://127.0.0.1:$port

@@ -14,7 +14,7 @@ tar -xJf "$(dirname "$0")/../stored/${sample:-store6-partitions}.txz" -C "$dir" 
 
 first=$port
 port=$((port + 2))
-while port_taken "$port" || port_taken $((port + 1)); do
+while port_taken "$port"; do
     port=$((port + 2))
 done
 address=tcp://127.0.0.1:$first,tcp://127.0.0.1:$port

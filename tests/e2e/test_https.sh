@@ -51,7 +51,7 @@ printf 'Port %s\nListen 127.0.0.1\nConnectPort %s\n' $proxy $web >"$dir/tinyprox
 tinyproxy -d -c "$dir/tinyproxy.conf" >"$dir/proxy.log" 2>&1 &
 echo $! >"$dir/proxy.pid"
 nginx_start
-broker_start --one-port --closed
+broker_start --closed
 
 # A client with a bad address keeps retrying, so all these failure cases run in parallel.
 cases=0

@@ -13,7 +13,7 @@ postgres_start "$dir"
 
 port_next() {
     port=$((port + 2))
-    while port_taken "$port" || port_taken $((port + 1)); do
+    while port_taken "$port"; do
         port=$((port + 2))
     done
 }

@@ -33,7 +33,7 @@ has_lease() { tokens_count half lease && [ "$kept" -gt 0 ]; }
 
 job_write first 3 2 0.2
 job_write second 2000 4 0.2
-broker_start --replay-first 0 --one-port
+broker_start --replay-first 0
 direct=$address broker_port=$port
 port_draw
 forward "$port" "$broker_port"

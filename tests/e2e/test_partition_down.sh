@@ -15,7 +15,7 @@ while port_taken $port; do port=$((port + 1)); done
 first=$address second=tcp://127.0.0.1:$port
 
 desk_start() { # NAME ADDRESS
-    start "$1" broker --listen "$2" --one-port --key "$dir/broker.key" --house "$dir/house.key.pub" --json --dir "$dir/broker" \
+    start "$1" broker --listen "$2" --key "$dir/broker.key" --house "$dir/house.key.pub" --json --dir "$dir/broker" \
         --store "$postgres_url" --desks 2 --standby --others "$first,$second"
     until_true grep -q '"event":"ready"' "$dir/$1.log"
 }

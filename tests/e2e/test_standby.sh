@@ -21,7 +21,7 @@ train_alone shared
 first=$address
 port_first=$port
 port=$((port + 2))
-while port_taken "$port" || port_taken $((port + 1)); do
+while port_taken "$port"; do
     port=$((port + 2))
 done
 second=tcp://127.0.0.1:$port

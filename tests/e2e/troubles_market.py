@@ -121,7 +121,7 @@ class Market(contextlib.ExitStack):
 
     def broker(self, name, host, *options, **env):
         return self.start(
-            name, "broker", "--key", "../broker.key", "--house", "../house.key.pub", "--one-port",
+            name, "broker", "--key", "../broker.key", "--house", "../house.key.pub",
             "--listen", f"tcp://{host}:{self.port}", "--dir", "broker", "--segments", "always",
             "--heartbeat", "2s", "--json", *options, **env,
         )

@@ -1,6 +1,6 @@
-/* Somebody without a key who throws garbage at both of a broker's ports:  vandal HOST-PORT ROUNDS
+/* Somebody without a key who throws garbage at a broker's port:  vandal HOST-PORT ROUNDS
 
-   Ends with 0 when the ports still took connections at the end, 1 when they did not. */
+   Ends with 0 when the port still took connections at the end, 1 when it did not. */
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -88,9 +88,9 @@ int main(int argc, char **argv)
     unsigned port = (unsigned)strtoul(argv[1], NULL, 10);
     unsigned rounds = (unsigned)strtoul(argv[2], NULL, 10);
     for (unsigned i = 0; i < rounds; i++) {
-        int fd = port_connect(port + i % 2);
+        int fd = port_connect(port);
         if (fd < 0) {
-            (void)fprintf(stderr, "vandal: port %u takes no connection\n", port + i % 2);
+            (void)fprintf(stderr, "vandal: port %u takes no connection\n", port);
             return 1;
         }
         misbehave(fd, i / 2 % 6, i + 1);

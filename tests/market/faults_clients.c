@@ -4,7 +4,6 @@
 
 #include "faults.h"
 #include "job/cost.h"
-#include "message/reasons.h"
 
 static const uint64_t FUNDS_NANO = (uint64_t)1 << 54;
 

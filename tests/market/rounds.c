@@ -139,7 +139,6 @@ static enum gm_status budget_refill(struct telling *telling, struct gm_market_si
 static void machines_configure(const struct gm_rounds_story *story, struct gm_market_sim *sim)
 {
     const uint64_t claimed = sim->jobs->cost.step_flops * 1000 / GM_ROUNDS_STEP_MS;
-    const uint64_t newest = story->version_3 ? GM_FEATURE_VERSION_3 : GM_FEATURE_DILOCO;
     sim->machines->claimed_flops_per_s = claimed;
     if (!story->able_house)
         sim->machines->segment_bytes = 0;
@@ -152,7 +151,7 @@ static void machines_configure(const struct gm_rounds_story *story, struct gm_ma
         const uint32_t times = role->slow_times == 0 ? 1 : role->slow_times;
         machine->flops_per_s /= times;
         machine->claimed_flops_per_s = claimed / (role->boasts ? 1 : times);
-        machine->features &= role->old ? ~newest : UINT64_MAX;
+        machine->segment_bytes *= !role->unwilling;
     }
 }
 
@@ -191,7 +190,7 @@ static void outcome_record(struct telling *telling, const struct gm_market_sim *
     validation_losses_tally(telling, job);
     end->given_nano = job->budget.given_nano;
     end->replica_flops = own->cost.step_flops * telling->story.inner_steps;
-    end->owed_ppm = gm_broker_owed_ppm(sim->brokers->broker, job, false);
+    end->owed_ppm = gm_broker_owed_ppm(sim->brokers->broker, job);
     end->replayed = job->segments.replayed;
     end->unreplayed = job->segments.unreplayed;
     end->update_bytes = own->update_bytes;

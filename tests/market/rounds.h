@@ -15,10 +15,8 @@ struct gm_rounds_worker {
     enum gm_misconduct misconduct;
     /* How many times slower this worker is than the others, or 0 if it is as fast. */
     uint32_t slow_times;
-    bool boasts; /* The worker's benchmark hides that it is slow. */
-    /* The worker lacks GM_FEATURE_DILOCO, or in a scenario with `version_3`, support for that
-       version. */
-    bool old;
+    bool boasts;    /* The worker's benchmark hides that it is slow. */
+    bool unwilling; /* The worker offers no segments. */
 };
 
 enum gm_rounds_blow {

@@ -8,7 +8,6 @@
 #include "base/file.h"
 #include "base/scratch.h"
 #include "client/advice.h"
-#include "message/features.h"
 #include "rules/fit.h"
 #include "simulate/simulate.h"
 #include "train/compose/compose.h"
@@ -240,35 +239,22 @@ Test(advice, a_no_has_its_reason)
     market.devices[0].memory_bytes = 1 << 20;
     cr_assert_eq(advice_verdict(), GM_ADVICE_NO_TRUSTED);
     for (size_t i = 2; i < market.device_count; i++)
-        market.devices[i].features &= ~GM_FEATURE_DILOCO;
+        market.devices[i].segment_bytes = 0;
     cr_assert_eq(advice_verdict(), GM_ADVICE_FEW_WORKERS);
 }
 
-Test(advice, an_old_broker_is_not_advised_to_use_replicas)
-{
-    char text[GM_ADVICE_TEXT_SIZE];
-    job_make(long_job);
-    market.features &= ~GM_FEATURE_DILOCO;
-    const struct gm_advice advice = gm_advice_make(&job, &market);
-    cr_assert_str_eq(gm_advice_text(&advice, text),
-                     "replicas no: this broker is too old for DiLoCo\n");
-}
-
-Test(advice, a_quote_counts_no_device_whose_worker_is_too_old_for_the_job)
+Test(advice, a_quote_counts_no_device_that_lacks_an_operation_of_the_job)
 {
     job_make(short_job);
-    gm_program_profile_set(composed.programs.gradient, GM_PROFILE_INT8);
-    cr_assert_eq(gm_estimate_job_make(&composed.recipe, &composed.programs, 0,
-                                      GM_AUDIT_SAMPLES_DEFAULT, &job, &err),
-                 GM_OK);
     cr_assert_gt(gm_estimate_make(&job, &market, 0).device_count, 0);
     cr_assert(gm_estimate_make(&job, &market, 0).trusted_knows);
     for (size_t i = 0; i < market.device_count; i++)
-        market.devices[i].features &= market.devices[i].trusted ? ~GM_FEATURE_INT8 : UINT64_MAX;
+        if (market.devices[i].trusted)
+            market.devices[i].operations = (struct gm_op_set){{0}};
     cr_assert_gt(gm_estimate_make(&job, &market, 0).device_count, 0);
     cr_assert_not(gm_estimate_make(&job, &market, 0).trusted_knows);
     for (size_t i = 0; i < market.device_count; i++)
-        market.devices[i].features &= ~GM_FEATURE_INT8;
+        market.devices[i].operations = (struct gm_op_set){{0}};
     cr_assert_eq(gm_estimate_make(&job, &market, 0).device_count, 0);
     cr_assert_eq(gm_estimate_make(&job, &market, 0).old_count, market.device_count);
 }
@@ -295,22 +281,11 @@ static void grpo_make(void)
                  GM_OK);
 }
 
-Test(advice, a_quote_says_that_workers_without_length_classes_are_too_old)
-{
-    grpo_make();
-    cr_assert_eq(gm_estimate_make(&job, &market, 0).old_count, 0);
-    for (size_t i = 0; i < market.device_count; i++)
-        market.devices[i].features &= ~GM_FEATURE_VERSION_3;
-    cr_assert_eq(gm_estimate_make(&job, &market, 0).device_count, 0);
-    cr_assert_eq(gm_estimate_make(&job, &market, 0).old_count, market.device_count);
-}
-
 Test(advice, a_device_with_the_memory_that_a_quote_names_gets_a_fed_job)
 {
     grpo_make();
     struct gm_fit_offer offer = {.memory_bytes = gm_estimate_make(&job, &market, 0).alone_bytes,
-                                 .segment_bytes = options.segment_bytes,
-                                 .room.recomputes = true};
+                                 .segment_bytes = options.segment_bytes};
     cr_assert(gm_fit_offer_can_run_segment(&job.sizes, &offer));
     offer.memory_bytes--;
     cr_assert_not(gm_fit_offer_can_run_segment(&job.sizes, &offer));

@@ -57,12 +57,12 @@ Test(diloco, workers_fetch_the_weights_once_and_then_updates)
     cr_assert_eq(end.down_bytes, 4 * (end.weights_bytes + 3 * end.update_bytes));
 }
 
-Test(diloco, old_workers_get_no_replica)
+Test(diloco, workers_without_segments_get_no_replica)
 {
     for (int version_3 = 0; version_3 < 2; version_3++) {
         const struct gm_rounds_end end =
             gm_rounds_run_to_done(STORY(.evaluates = true, .version_3 = version_3,
-                                        .workers = {{.old = true}, {.old = true}}));
+                                        .workers = {{.unwilling = true}, {.unwilling = true}}));
         cr_assert_eq(end.workers[0].honest_flops + end.workers[1].honest_flops, 0);
     }
 }
@@ -70,7 +70,7 @@ Test(diloco, old_workers_get_no_replica)
 Test(diloco, a_trusted_worker_runs_the_job_if_nobody_else_can)
 {
     (void)gm_rounds_run_to_done(
-        STORY(.worker_count = 1, .able_house = true, .workers = {{.old = true}}));
+        STORY(.worker_count = 1, .able_house = true, .workers = {{.unwilling = true}}));
 }
 
 Test(diloco, replicate_runs_everything_under_two_keys)
@@ -97,13 +97,13 @@ Test(diloco, a_second_job_gets_its_share)
     }
 }
 
-/* The worker is too old for DiLoCo and computes the other job's shards, whose updates need the
+/* The worker takes no segments and computes the other job's shards, whose updates need the
    trusted worker. */
 Test(diloco, a_replica_does_not_keep_the_trusted_worker_from_other_jobs)
 {
     const struct gm_rounds_end end = gm_rounds_story_run(
         STORY(.inner_steps = 3000, .steps = 3000, .worker_count = 1, .able_house = true,
-              .workers = {{.old = true}}, .neighbour = 1, .limit_ms = 300000));
+              .workers = {{.unwilling = true}}, .neighbour = 1, .limit_ms = 300000));
     cr_assert_gt(end.progress[1], (double)end.replica_flops / 3000 * 20);
 }
 
@@ -119,7 +119,7 @@ Test(diloco, a_long_round_is_no_stall_while_its_replicas_make_progress)
     const struct gm_rounds_end end = gm_rounds_run_to_done(&story);
     cr_assert_gt(end.trained_ms, 900000);
     cr_assert_eq(end.stall_alarms, 0);
-    story.workers[0].old = story.workers[1].old = true;
+    story.workers[0].unwilling = story.workers[1].unwilling = true;
     cr_assert_eq(gm_rounds_story_run(&story).stall_alarms, 1);
 }
 
@@ -153,7 +153,7 @@ Test(diloco, a_worker_that_stalls_or_withholds_is_overtaken_and_unpaid)
 {
     struct gm_rounds_story story = {
         .seed = 1, .steps = 48, .worker_count = 4, .verify = no_replays};
-    story.workers[0].old = true;
+    story.workers[0].unwilling = true;
     const struct gm_rounds_end without = gm_rounds_run_to_done(&story);
     for (enum gm_misconduct how = GM_STALLS; how <= GM_WITHHOLDS_EVIDENCE; how++) {
         story.workers[0] = (struct gm_rounds_worker)LIAR(how);
@@ -433,7 +433,7 @@ static struct gm_rounds_story random_story_make(uint64_t seed)
         (enum gm_misconduct)random_below(&state, GM_WITHHOLDS_EVIDENCE + 1);
     story.workers[1].slow_times = random_below(&state, 2) == 0 ? 1 : 2 + random_below(&state, 9);
     story.workers[1].boasts = random_below(&state, 2) == 0;
-    story.workers[3].old = random_below(&state, 4) == 0;
+    story.workers[3].unwilling = random_below(&state, 4) == 0;
     if (random_below(&state, 4) == 0)
         story.budget_nano = story.refill_nano = 10000000;
     return story;

@@ -154,33 +154,6 @@ Test(fed, prompts_are_taken_only_so_far_ahead)
     market_close(sim);
 }
 
-Test(fed, a_worker_that_knows_no_feeds_gets_no_such_segment)
-{
-    struct gm_sim *sim = market_open((struct gm_lab_fed){.steps = 2, .shards = 1});
-    sim->market.machines[1].features &= ~GM_FEATURE_FEEDS;
-    sim->options.unfed = false;
-    run_for(sim, 600000);
-    cr_assert_eq(gm_broker_job_progress(gm_sim_job(sim, 0)), 0);
-    cr_assert_eq(gm_sim_job(sim, 0)->reissued, 0);
-    sim->market.machines[1].features = GM_FEATURES_ALL;
-    cr_assert(gm_sim_run(sim, LIMIT_MS));
-    market_close(sim);
-}
-
-Test(fed, a_worker_from_before_version_3_gets_no_job_that_is_paid_by_its_answers)
-{
-    struct gm_sim *sim = market_open(
-        (struct gm_lab_fed){.steps = 2, .shards = 1, .generates = true, .version_3 = true});
-    sim->market.machines[1].features &= ~GM_FEATURE_VERSION_3;
-    sim->options.unfed = false;
-    run_for(sim, 600000);
-    cr_assert_eq(gm_broker_job_progress(gm_sim_job(sim, 0)), 0);
-    cr_assert_eq(gm_sim_job(sim, 0)->reissued, 0);
-    sim->market.machines[1].features = GM_FEATURES_ALL;
-    cr_assert(gm_sim_run(sim, LIMIT_MS));
-    market_close(sim);
-}
-
 /* Returns the probability, in ppm, that a generation job's first step is replayed, and checks that
    a restart of the broker does not change it. */
 static uint32_t replay_ppm_of(bool version_3, enum gm_misconduct misconduct, uint64_t *paid_flops)

@@ -77,7 +77,7 @@ Test(groups, a_hot_device_is_awaited_briefly_and_then_stays_out)
 struct story {
     uint32_t shards;
     uint32_t cards[2]; /* The GPU counts of two established workers. A worker with 0 is offline. */
-    bool twins, old_broker;
+    bool twins;
     uint32_t claimed_devices;
 };
 
@@ -105,7 +105,6 @@ static void device_configure(struct gm_sim *sim, const struct story *story, size
     if (machine->slot >= (machine->trusted ? 1 : story->cards[index / CARDS - 1]))
         return;
     machine->segment_bytes *= !machine->trusted;
-    machine->features &= story->old_broker ? ~GM_FEATURE_GROUPS : UINT64_MAX;
     machine->claimed_devices = story->claimed_devices;
     GM_SIM_MUST(sim, gm_simulate_workers_start(&sim->market, index, &err));
     cr_assert_eq(gm_broker_worker_get(sim->at->broker, &machine->key.public_key, &worker), GM_OK);
@@ -187,7 +186,6 @@ Test(groups, cards_make_a_job_faster_and_give_a_key_no_more_pay_weight_or_pace)
     cr_assert(one.weight > 0 && four.weight == one.weight && boaster.weight == one.weight);
     cr_assert(four.pace_max > one.pace_max / 2 && four.pace_max < 1.1 * one.pace_max);
     cr_assert_lt(boaster.pace_max, one.pace_max);
-    cr_assert_eq(TOLD(.shards = 8, .cards = {CARDS}, .old_broker = true).devices_max, 0);
 }
 
 Test(groups, a_job_goes_to_a_group_and_takes_what_its_shards_and_its_twin_can_use)

@@ -74,13 +74,12 @@ static void job_submit(struct gm_sim *sim)
 
 /* Starts a market and submits the job. Every worker already has a long record of verified work, and
    has no pay in escrow. */
-static struct gm_sim *market_open(const struct gm_sim_options *options, uint64_t features)
+static struct gm_sim *market_open(const struct gm_sim_options *options)
 {
     struct gm_sim *sim = gm_sim_new(options);
     for (size_t i = 1; i < sim->market.machine_count; i++) {
         struct gm_machine *machine = &sim->market.machines[i];
         struct gm_broker_worker *worker;
-        machine->features = features;
         cr_assert_eq(gm_broker_worker_get(sim->at->broker, &machine->key.public_key, &worker),
                      GM_OK);
         gm_broker_trust_add(worker, 1000 * sim->market.jobs->cost.step_flops);
@@ -128,7 +127,7 @@ static double lies_paid_share(bool segments, bool blind, int keys, double *saved
     for (int seed = 1; seed <= keys; seed++) {
         const struct gm_sim_options options =
             market_options_make((uint64_t)seed, segments, segments, 1);
-        struct gm_sim *sim = market_open(&options, GM_FEATURES_ALL);
+        struct gm_sim *sim = market_open(&options);
         struct gm_broker_job *job = sim->at->broker->jobs[0];
         *saved = (double)job->unreached.ppm / GM_PPM;
         if (blind)
@@ -174,9 +173,8 @@ Test(unreached, the_quote_prices_the_replays_that_the_broker_draws)
     lab_make(TOO_MANY_ROWS, 40);
     cr_assert_eq(gm_estimate_job_make(&lab.recipe, &lab.programs, 0, 8, &job, NULL), GM_OK);
     const struct gm_sim_options options = market_options_make(1, false, 1, 0);
-    struct gm_sim *sim = market_open(&options, GM_FEATURES_ALL);
-    const double replays =
-        40.0 * gm_broker_owed_ppm(sim->at->broker, gm_sim_job(sim, 0), false) / GM_PPM;
+    struct gm_sim *sim = market_open(&options);
+    const double replays = 40.0 * gm_broker_owed_ppm(sim->at->broker, gm_sim_job(sim, 0)) / GM_PPM;
     const double nano = replays * (double)job.sizes.trusted_flops[GM_TASK_GRADIENT];
     cr_assert_gt(replays, 10);
     cr_assert_lt(fabs(gm_estimate_make(&job, &market, 0).checks_nano / nano - 1), 0.01);
@@ -229,37 +227,36 @@ static void expect_waiting(struct gm_sim *sim)
     gm_lab_fini(&lab);
 }
 
-static struct gm_sim *lone_market_open(uint64_t features, uint64_t price)
+static struct gm_sim *lone_market_open(uint64_t price)
 {
     struct gm_sim_options options = market_options_make(1, true, 2, 0);
     options.price = price;
     struct gm_sim *sim = gm_sim_new(&options);
-    sim->market.machines[2].features = features;
     segment_memory_set(sim, 1, 0);
     job_submit(sim);
     return sim;
 }
 
-static void unauditable_share_set(struct gm_sim *sim, uint32_t ppm, uint32_t older_ppm)
+static void unauditable_share_set(struct gm_sim *sim, uint32_t ppm)
 {
     struct gm_broker_job *job = sim->at->broker->jobs[0];
-    job->unreached = (struct gm_audit_unreached){ppm, older_ppm};
+    job->unreached = (struct gm_audit_unreached){ppm};
     job->dirty = true;
 }
 
 Test(unreached, pay_and_job_wait_for_a_replay_that_is_owed)
 {
     lab_make(2, 8);
-    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, GM_COST_UNIT);
-    unauditable_share_set(sim, GM_PPM, GM_PPM);
+    struct gm_sim *sim = lone_market_open(GM_COST_UNIT);
+    unauditable_share_set(sim, GM_PPM);
     expect_waiting(sim);
 }
 
 Test(unreached, a_free_job_ends_without_that_replay_and_says_so)
 {
     lab_make(2, 8);
-    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, 0);
-    unauditable_share_set(sim, GM_PPM, GM_PPM);
+    struct gm_sim *sim = lone_market_open(0);
+    unauditable_share_set(sim, GM_PPM);
     cr_assert(gm_sim_run(sim, HOUR_MS));
     cr_assert_eq(gm_sim_job(sim, 0)->segments.unreplayed, 8);
     gm_sim_free(sim);
@@ -269,20 +266,8 @@ Test(unreached, a_free_job_ends_without_that_replay_and_says_so)
 Test(unreached, replicas_of_diloco_wait_too)
 {
     gm_lab_rounds_init(&lab, &(struct gm_lab_rounds){.replicas = 2, .inner_steps = 2, .steps = 4});
-    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, GM_COST_UNIT);
-    unauditable_share_set(sim, GM_PPM, GM_PPM);
-    expect_waiting(sim);
-}
-
-Test(unreached, claiming_to_be_old_brings_the_replays_for_the_smaller_reach)
-{
-    lab_make(2, 8);
-    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, GM_COST_UNIT);
-    unauditable_share_set(sim, 0, GM_PPM);
-    cr_assert(gm_sim_run(sim, HOUR_MS));
-    gm_sim_free(sim);
-    sim = lone_market_open(GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED, GM_COST_UNIT);
-    unauditable_share_set(sim, 0, GM_PPM);
+    struct gm_sim *sim = lone_market_open(GM_COST_UNIT);
+    unauditable_share_set(sim, GM_PPM);
     expect_waiting(sim);
 }
 
@@ -323,7 +308,7 @@ Test(unreached, a_drawn_key_that_never_begins_its_replay_is_replaced)
             sim->market.machines[IDLER].wakes_ms = HOUR_MS;
     }
     gm_sim_submit(sim, 0);
-    unauditable_share_set(sim, GM_PPM, GM_PPM);
+    unauditable_share_set(sim, GM_PPM);
 
     idle_for(sim, key, wait_ms * 9 / 10);
     cr_assert_eq(owed_pending_segment_count(sim), 1, "%s", job_status_text(sim));
@@ -405,8 +390,8 @@ static void slow_audit_job_make(void)
 Test(unreached, a_segment_whose_audit_passes_the_bound_waits_for_a_replay)
 {
     slow_audit_job_make();
-    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, 0);
-    cr_assert_eq(gm_broker_owed_ppm(sim->at->broker, gm_sim_job(sim, 0), false), 0);
+    struct gm_sim *sim = lone_market_open(0);
+    cr_assert_eq(gm_broker_owed_ppm(sim->at->broker, gm_sim_job(sim, 0)), 0);
     expect_waiting(sim);
 }
 
@@ -415,13 +400,12 @@ static bool has_result(const struct gm_sim *sim)
     return first_signed_lease(sim) != NULL;
 }
 
-/* The worker lacks GM_FEATURE_BOUNDED, so only the broker limits the planning of its audit. */
 Test(unreached, a_shard_whose_audit_passes_the_bound_is_replayed_before_it_is_paid)
 {
     slow_audit_job_make();
     for (uint64_t seed = 1;; seed++) { /* Seeds are tried until the cheater gets the shard. */
         struct gm_sim_options options = market_options_make(seed, false, 0, 1);
-        struct gm_sim *sim = market_open(&options, GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED);
+        struct gm_sim *sim = market_open(&options);
         const bool attested = gm_sim_run_until(sim, HOUR_MS / 60, has_result);
         if (attested) {
             cr_assert_eq(first_signed_lease(sim)->audit, GM_BROKER_AUDIT_FAILED);

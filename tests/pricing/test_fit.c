@@ -6,7 +6,6 @@
 #include "gm_test.h"
 
 static const uint64_t GIB = UINT64_C(1) << 30;
-static const struct gm_task_room ALONE = {.recomputes = true};
 
 /* Checks that the memory in a table row is enough for the broker's plan, and not much more. */
 static void row_check(size_t index, enum gm_profile profile)
@@ -15,8 +14,7 @@ static void row_check(size_t index, enum gm_profile profile)
     struct gm_task_memory planned;
     struct gm_error err = {.text = ""};
     cr_assert_eq(fit_plan(row, profile, &planned, &err), GM_OK, "%s", err.text);
-    const struct gm_task_room rooms[] = {
-        {false, 0}, ALONE, {true, planned.host_bytes / 2}, {true, row->memory.host_bytes}};
+    const uint64_t rooms[] = {0, planned.host_bytes / 2, row->memory.host_bytes};
     for (size_t i = 0; i < sizeof rooms / sizeof *rooms; i++) {
         const uint64_t real = gm_task_memory_needed(&planned, rooms[i]);
         const uint64_t told = gm_task_memory_needed(&row->memory, rooms[i]);
@@ -38,7 +36,7 @@ Test(fit, a_row_fits_its_memory_and_not_a_byte_less)
 {
     for (size_t i = 0; i < gm_fit_row_count; i++) {
         const struct gm_fit_row *row = &gm_fit_rows[i];
-        const uint64_t bytes = gm_task_memory_needed(&row->memory, ALONE);
+        const uint64_t bytes = gm_task_memory_needed(&row->memory, 0);
         cr_assert_eq(gm_fitting_models_find(row->kind, bytes, 0).contexts[row->shape],
                      row->context);
         cr_assert_lt(gm_fitting_models_find(row->kind, bytes - 1, 0).contexts[row->shape],

@@ -181,12 +181,8 @@ static void expect_redraw_rate_near(uint32_t ppm, const struct gm_program *progr
 Test(planning, the_stated_share_is_how_often_a_sample_is_drawn_again)
 {
     struct gm_program *unet = vision_unet(8, 256);
-    struct gm_training training;
     expect_redraw_rate_near(unauditable_share_of(unet).ppm, unet, GM_CHALLENGE_NEWEST);
     gm_program_free(unet);
-    const struct gm_program *llama = llama_8b_program_make(&training, 32768);
-    expect_redraw_rate_near(unauditable_share_of(llama).older_ppm, llama, GM_CHALLENGE_BY_TRAIL);
-    gm_training_fini(&training);
 }
 
 /* Three in four audits of a segment use GM_CHALLENGE_BY_TRAIL. It must reach the same work as the
@@ -225,9 +221,8 @@ static void figures_print(const char *name, uint64_t size, const struct gm_progr
     enum { SEEDS = 3 };
     double begun_s = cpu_s();
     const struct gm_audit_unreached unreached = unauditable_share_of(program);
-    (void)fprintf(stderr, "%s %llu: unreached %.1f %%, older %.1f %%, %.2f s", name,
-                  (unsigned long long)size, unreached.ppm / 1e4, unreached.older_ppm / 1e4,
-                  cpu_s() - begun_s);
+    (void)fprintf(stderr, "%s %llu: unreached %.1f %%, %.2f s", name, (unsigned long long)size,
+                  unreached.ppm / 1e4, cpu_s() - begun_s);
     for (int bounded = 0; bounded <= 1; bounded++) {
         uint64_t steps = 0, limited = 0;
         begun_s = cpu_s();

@@ -1,5 +1,5 @@
 /* Versions 1 to 3 of the audit's sampling (its draws) must keep choosing the same tiles, because
-   stored proofs and older workers depend on them. The expected fingerprints come from the last
+   stored proofs depend on them. The expected fingerprints come from the last
    release without bounded draws. */
 #include "gm_test.h"
 

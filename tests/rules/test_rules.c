@@ -30,14 +30,14 @@ static const struct gm_job_sizes sizes = {
 
 Test(fit, the_base_stays_on_the_device_beside_an_update)
 {
-    struct gm_fit_offer card = {19 * GIB, {true, 0}, 1440 * MIB, 80e12};
+    struct gm_fit_offer card = {19 * GIB, 0, 1440 * MIB, 80e12};
     cr_assert_eq(gm_fit_device_bytes(&sizes), card.memory_bytes);
     cr_assert(gm_fit_offer_can_run_segment(&sizes, &card));
     card.memory_bytes--;
     cr_assert(!gm_fit_offer_can_run_segment(&sizes, &card) &&
               gm_fit_offer_can_run_task(&sizes, GM_TASK_GRADIENT, &card));
     card.memory_bytes = 4 * GIB;
-    card.room.host_bytes = 15 * GIB;
+    card.host_bytes = 15 * GIB;
     cr_assert(gm_fit_offer_can_run_segment(&sizes, &card), "unless it is in host memory");
     struct gm_job_sizes fed = sizes;
     fed.memory[GM_TASK_EVALUATE] = (struct gm_task_memory){40 * GIB, 30 * GIB, GIB, GIB, 1};
@@ -64,11 +64,11 @@ Test(fit, a_trusted_worker_backs_up_a_shard_that_is_late_by_two_measures)
 Test(fit, a_segment_needs_room_for_its_states_and_some_speed)
 {
     cr_assert(!gm_fit_offer_can_run_segment(
-        &sizes, &(struct gm_fit_offer){24 * GIB, {true, 0}, 1439 * MIB, 80e12}));
-    cr_assert(!gm_fit_offer_can_run_segment(
-        &sizes, &(struct gm_fit_offer){24 * GIB, {true, 0}, 8 * GIB, 100e9}));
-    cr_assert(gm_fit_offer_can_run_segment(
-        &sizes, &(struct gm_fit_offer){24 * GIB, {true, 0}, 8 * GIB, 0}));
+        &sizes, &(struct gm_fit_offer){24 * GIB, 0, 1439 * MIB, 80e12}));
+    cr_assert(
+        !gm_fit_offer_can_run_segment(&sizes, &(struct gm_fit_offer){24 * GIB, 0, 8 * GIB, 100e9}));
+    cr_assert(
+        gm_fit_offer_can_run_segment(&sizes, &(struct gm_fit_offer){24 * GIB, 0, 8 * GIB, 0}));
 }
 
 /* Returns whether a job runs in shards or segments, given four untrusted GPUs and a trusted one

@@ -124,7 +124,7 @@ lend --no-idle
 unsaid 'earlier broker'
 earlier=$address
 port=$((port + 2))
-while port_taken "$port" || port_taken $((port + 1)); do port=$((port + 2)); done
+while port_taken "$port"; do port=$((port + 2)); done
 key_make second
 start second broker --listen "tcp://127.0.0.1:$port" --dir second-state --key second.key --house house.key.pub --price 1 --json
 until_true grep -q '"event":"ready"' second.log

@@ -1,9 +1,8 @@
 #!/bin/sh
 # Subjects the real host.sh to the failures that life_model.c simulates, and expects the same
-# behaviour: refused logins, a full disk, another login node, killed processes, and folders left by
-# an earlier release, whose script is released_host.sh.
+# behaviour: refused logins, a full disk, another login node, killed processes, and a worker that was
+# started under another protocol.
 GM_E2E_PATIENCE_S=${GM_E2E_PATIENCE_S:-1200}
-released=$(realpath "$(dirname "$0")/released_host.sh")
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 command -v bindfs >/dev/null && command -v setfacl >/dev/null && [ -c /dev/fuse ] || exit 77
@@ -45,7 +44,7 @@ host_make odd 'SetEnv CDPATH=.:/usr'
 host_own odd
 root=odd/.cache/gradmill/ssh
 mkdir -p $root/00000000000000aa $root/00000000000000bb $root/00000000000000cc $root/not-one-of-ours0
-for id in aa cc; do cp "$released" $root/00000000000000$id/host.sh && : >$root/00000000000000$id/seen; done
+for id in aa cc; do : >$root/00000000000000$id/seen; done
 touch -d '13 hours ago' $root/00000000000000aa/seen $root/00000000000000bb $root/not-one-of-ours0
 host_setup="bindfs $dir/odd $dir/odd"
 host_boot odd
@@ -161,25 +160,19 @@ for guard in janitor runner; do
     until_true is_off laptop
 done
 
-# ---- the worker of an earlier release ----
+# ---- a worker of another protocol ----
 
-tr '\0' '\n' <"/proc/$worker/cmdline" | sed '1d; s|^/proc/self/fd/3$|worker.key|' >arguments
-each_kill one 'host.sh [rjw]\|gradmill worker'
-until_true eval '! has_worker one'
-rm "$folder"/*.*.*.*
-install -o 1500 -m 600 "$(worker_key)" "$folder/worker.key"
-install -o 1500 "$released" "$folder/host.sh"
-$inside ssh one "sh $folder/host.sh greet && sh $folder/host.sh start own worker" <arguments >/dev/null ||
-    fail "the released script does not start"
-until_true has_worker one
+# The broker would refuse it for ever, and the job would wait.
+mv "$folder"/protocol.* "$folder/protocol.1"
 earlier=$(worker_pid one)
 train_start
-[ "$worker" = "$earlier" ] || fail "the worker of an earlier release is replaced"
-say "ok: the worker of an earlier release goes on"
+[ "$worker" != "$earlier" ] || fail "the worker of another protocol is kept"
+advances
+say "ok: the worker of another protocol is replaced"
 kill -INT "$(pid_of said)"
 said_wait
 says "its worker has ended, and the job's files there are kept for 12 hours"
-! has_worker one || fail "the worker of an earlier release is not drained"
+! has_worker one || fail "the worker is not drained"
 
 # ---- a host that is given up ----
 

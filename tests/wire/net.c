@@ -59,11 +59,13 @@ static void piece_take(struct gm_request *request)
         gm_request_refuse(request, GM_UNTRUSTED, 0, "not the piece");
 }
 
+/* The reply is long, and for any step but 0 it is too long. */
 static void too_long(struct gm_request *request)
 {
     static const uint8_t zeros[GM_WIRE_CONTROL_BYTES_MAX] = {0};
     struct gm_message reply = {.type = GM_MESSAGE_LEASE};
-    reply.lease.token = (struct gm_bytes){zeros, 4096};
+    reply.lease.token =
+        (struct gm_bytes){zeros, 4096 + gm_request_message(request)->state_ask.step};
     reply.lease.task = (struct gm_bytes){zeros, sizeof zeros - 4096};
     gm_request_reply(request, &reply);
 }
@@ -84,7 +86,6 @@ static void request_arrived(void *ctx, struct gm_request *request)
     if (net->rank != GM_RANK_UNSAID)
         gm_request_rank(request, net->rank);
     net->peer = *gm_request_peer(request);
-    net->features = gm_request_features(request);
     bool park = type == GM_MESSAGE_LEASE_ASK && net->parked_count < NET_PARKED_MAX;
     if (park)
         net->parked[net->parked_count++] = request;
@@ -146,7 +147,6 @@ static void server_start(struct net *net, const char *address)
                                       .partition_count = net->desks,
                                       .handler = request_arrived,
                                       .ctx = net,
-                                      .one_port = net->one_port,
                                       .open_bytes_max =
                                           net->open_bytes_max != 0 ? net->open_bytes_max : 64 << 20,
                                       .connections_max = net->connections_max};
@@ -172,19 +172,6 @@ static int port_reserve(uint16_t *port)
     return fd;
 }
 
-static uint16_t ports_reserve(struct net *net)
-{
-    for (;;) {
-        uint16_t port = 0;
-        net->reserved[0] = port_reserve(&port);
-        cr_assert_ge(net->reserved[0], 0);
-        net->reserved[1] = port < UINT16_MAX ? port_reserve(&(uint16_t){port + 1}) : -1;
-        if (net->reserved[1] >= 0)
-            return port;
-        (void)close(net->reserved[0]);
-    }
-}
-
 void net_open(struct net *net)
 {
     *net = (struct net){0};
@@ -192,7 +179,10 @@ void net_open(struct net *net)
     gm_key_from_seed(&net->worker, (const uint8_t[GM_KEY_SIZE]){2});
     cr_assert_eq(pthread_mutex_init(&net->lock, NULL), 0);
     cr_assert_eq(pthread_cond_init(&net->heard_one, NULL), 0);
-    (void)snprintf(net->address, sizeof net->address, "tcp://127.0.0.1:%u", ports_reserve(net));
+    uint16_t port = 0;
+    net->reserved = port_reserve(&port);
+    cr_assert_ge(net->reserved, 0);
+    (void)snprintf(net->address, sizeof net->address, "tcp://127.0.0.1:%u", port);
     server_start(net, net->address);
 }
 
@@ -216,8 +206,7 @@ void net_close(struct net *net)
 {
     if (net->server != NULL)
         net_shut(net);
-    (void)close(net->reserved[0]);
-    (void)close(net->reserved[1]);
+    (void)close(net->reserved);
     (void)pthread_cond_destroy(&net->heard_one);
     (void)pthread_mutex_destroy(&net->lock);
 }

@@ -19,19 +19,17 @@ struct net {
     struct gm_key key;
     struct gm_key worker;
     char address[NET_ADDRESS_CHARS];
-    int reserved[2]; /* These sockets keep its ports from other tests while it is shut. */
+    int reserved; /* This socket keeps its port from other tests while it is shut. */
     struct gm_server *server;
     size_t connections_max;  /* from net_reopen on... */
     uint64_t open_bytes_max; /* (0: plenty) */
-    bool one_port;
-    enum gm_rank rank;    /* that it gives to every request, unless that is GM_RANK_UNSAID */
-    const char *brokers;  /* ...too... */
-    uint32_t desk, desks; /* ...and these */
-    pthread_mutex_t lock; /* guards what follows */
+    enum gm_rank rank;       /* that it gives to every request, unless that is GM_RANK_UNSAID */
+    const char *brokers;     /* ...too... */
+    uint32_t desk, desks;    /* ...and these */
+    pthread_mutex_t lock;    /* guards what follows */
     pthread_cond_t heard_one;
     uint64_t heard;            /* requests that reached the handler */
     struct gm_key_public peer; /* of the last one */
-    uint64_t features;         /* that its peer knows */
     struct gm_request *parked[NET_PARKED_MAX];
     size_t parked_count;
 };

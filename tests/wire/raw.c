@@ -82,12 +82,12 @@ void raw_connect(struct raw *raw, uint16_t port)
     cr_assert_eq(connect(raw->fd, (struct sockaddr *)&address, sizeof address), 0);
 }
 
-void raw_greet(struct raw *raw, uint16_t port)
+void raw_greet(struct raw *raw, const struct net *net, enum gm_port kind)
 {
-    static const uint8_t ours[8] = {0, 'S', 'P', 0, 0, 0x30, 0, 0};
+    const uint8_t ours[8] = {0, 'S', 'P', 0, 0, 0x30, 0, kind == GM_PORT_BLOBS};
     static const uint8_t theirs[8] = {0, 'S', 'P', 0, 0, 0x31, 0, 0};
     uint8_t got[8];
-    raw_connect(raw, port);
+    raw_connect(raw, gm_server_port(net->server));
     cr_assert(raw_send(raw, ours, sizeof ours));
     bytes_take(raw, got, sizeof got);
     cr_assert_arr_eq(got, theirs, sizeof got);
@@ -120,12 +120,12 @@ uint32_t raw_reply(struct raw *raw, struct gm_buf *frame)
 
 /* ---- sessions ---- */
 
-void raw_open(struct raw *raw, const struct net *net, enum gm_port port)
+void raw_handshake(struct raw *raw, const struct net *net, enum gm_port port)
 {
     struct gm_noise_handshake handshake;
     struct gm_buf bytes;
     struct gm_frame frame;
-    raw_greet(raw, gm_server_port(net->server, port));
+    raw_greet(raw, net, port);
     cr_assert_eq(gm_noise_initiator_init(&handshake, &net->worker, &net->key.public_key,
                                          gm_frame_prologue(), NULL),
                  GM_OK);
@@ -153,7 +153,7 @@ void raw_seal(const struct raw *raw, uint64_t counter, const struct gm_message *
 {
     gm_buf_init(out, 2 * GM_WIRE_BYTES_MAX);
     (void)gm_buf_extend(out, GM_FRAME_HEADER_BYTES);
-    cr_assert_eq(gm_message_encode(message, GM_FEATURES_ALL, out), GM_OK);
+    cr_assert_eq(gm_message_encode(message, out), GM_OK);
     size_t plain = out->size_bytes - GM_FRAME_HEADER_BYTES;
     (void)gm_buf_extend(out, GM_NOISE_TAG_BYTES);
     gm_frame_header_put(
@@ -183,4 +183,33 @@ void raw_close(struct raw *raw)
         (void)close(raw->fd);
     gm_noise_session_wipe(&raw->noise);
     raw->fd = -1;
+}
+
+void raw_ask(struct raw *raw, uint64_t counter, const struct gm_message *message,
+             struct gm_buf *bytes, struct gm_message *reply)
+{
+    struct gm_frame frame;
+    raw_seal(raw, counter, message, bytes);
+    raw_send_frame(raw, 2, gm_buf_view(bytes));
+    gm_buf_fini(bytes);
+    cr_assert_eq(raw_reply(raw, bytes), 2);
+    cr_assert_eq(gm_frame_decode(gm_buf_view(bytes), &frame), GM_OK);
+    uint8_t *plain = bytes->data + GM_FRAME_HEADER_BYTES;
+    cr_assert(
+        gm_noise_open(&raw->noise.receive, frame.counter, frame.header, frame.payload, plain));
+    cr_assert_eq(
+        gm_message_decode((struct gm_bytes){plain, frame.payload.size_bytes - GM_NOISE_TAG_BYTES},
+                          reply, NULL),
+        GM_OK);
+}
+
+void raw_open(struct raw *raw, const struct net *net, enum gm_port port)
+{
+    const struct gm_message ours = {.type = GM_MESSAGE_PROTOCOL, .protocol = {gm_protocol}};
+    struct gm_message reply;
+    struct gm_buf bytes;
+    raw_handshake(raw, net, port);
+    raw_ask(raw, RAW_PROTOCOL_COUNTER, &ours, &bytes, &reply);
+    cr_assert_eq(reply.type, GM_MESSAGE_WELCOME);
+    gm_buf_fini(&bytes);
 }

@@ -3,6 +3,7 @@
 #ifndef GM_TEST_WIRE_RAW_H
 #define GM_TEST_WIRE_RAW_H
 
+#include "message/protocol.h"
 #include "net.h"
 #include "trust/noise/noise.h"
 
@@ -17,9 +18,16 @@ struct raw {
 /* Each ends the test on failure. */
 void raw_connect(struct raw *raw, uint16_t port);
 /* Also greets as nng does, and takes the greeting. */
-void raw_greet(struct raw *raw, uint16_t port);
+void raw_greet(struct raw *raw, const struct net *net, enum gm_port kind);
 /* Also makes a session as the key, whose number it learns. */
 void raw_open(struct raw *raw, const struct net *net, enum gm_port port);
+/* The protocol is named on a counter that leaves the first ones to the test. */
+enum { RAW_PROTOCOL_COUNTER = 1000 };
+/* Opens a session, but names no protocol. */
+void raw_handshake(struct raw *raw, const struct net *net, enum gm_port port);
+/* The views of `reply` point into `bytes`, which the caller frees. */
+void raw_ask(struct raw *raw, uint64_t counter, const struct gm_message *message,
+             struct gm_buf *bytes, struct gm_message *reply);
 void raw_close(struct raw *raw);
 
 /* Bytes as they are; false: the other side has closed. */

@@ -10,7 +10,7 @@
 #include "base/os/clock.h"
 #include "gm_test.h"
 
-enum { LOG_BYTES_MAX = 64 << 20, PIECE_BYTES = 64 << 10, PORT_TRIES = 100 };
+enum { LOG_BYTES_MAX = 64 << 20, PIECE_BYTES = 64 << 10 };
 
 static struct sockaddr_in loopback(uint16_t port)
 {
@@ -44,11 +44,10 @@ static void pair_close(struct relay_pair *pair)
     *pair = (struct relay_pair){-1, -1};
 }
 
-static void pair_accept(struct relay *relay, int port)
+static void pair_accept(struct relay *relay)
 {
-    struct sockaddr_in address = loopback((uint16_t)(relay->target + port));
-    struct relay_pair made = {accept(relay->listeners[port], NULL, NULL),
-                              socket(AF_INET, SOCK_STREAM, 0)};
+    struct sockaddr_in address = loopback(relay->target);
+    struct relay_pair made = {accept(relay->listener, NULL, NULL), socket(AF_INET, SOCK_STREAM, 0)};
     struct relay_pair *place = NULL;
     for (int i = 0; i < RELAY_PAIRS_MAX && place == NULL; i++) {
         if (relay->pairs[i].near < 0)
@@ -98,13 +97,12 @@ static void all_cut(struct relay *relay)
     (void)pthread_mutex_unlock(&relay->lock);
 }
 
-/* Orders, listeners, then near and far of every pair. */
+/* Orders, listener, then near and far of every pair. */
 static size_t polls_fill(const struct relay *relay, struct pollfd *polls)
 {
     size_t count = 0;
     polls[count++] = (struct pollfd){relay->orders[0], POLLIN, 0};
-    for (int p = 0; p < RELAY_PORTS; p++)
-        polls[count++] = (struct pollfd){relay->listeners[p], POLLIN, 0};
+    polls[count++] = (struct pollfd){relay->listener, POLLIN, 0};
     for (int i = 0; i < RELAY_PAIRS_MAX; i++) {
         polls[count++] = (struct pollfd){relay->pairs[i].near, POLLIN, 0};
         polls[count++] = (struct pollfd){relay->pairs[i].far, POLLIN, 0};
@@ -129,7 +127,7 @@ static void pairs_serve(struct relay *relay, const struct pollfd *polls)
 static void *relay_main(void *arg)
 {
     struct relay *relay = arg;
-    struct pollfd polls[1 + RELAY_PORTS + 2 * RELAY_PAIRS_MAX];
+    struct pollfd polls[2 + 2 * RELAY_PAIRS_MAX];
     for (;;) {
         size_t count = polls_fill(relay, polls);
         if (poll(polls, count, -1) < 0)
@@ -141,11 +139,9 @@ static void *relay_main(void *arg)
             all_cut(relay);
             continue;
         }
-        pairs_serve(relay, polls + 1 + RELAY_PORTS);
-        for (int p = 0; p < RELAY_PORTS; p++) {
-            if (polls[1 + p].revents != 0)
-                pair_accept(relay, p);
-        }
+        pairs_serve(relay, polls + 2);
+        if (polls[1].revents != 0)
+            pair_accept(relay);
     }
     all_cut(relay);
     return NULL;
@@ -153,20 +149,13 @@ static void *relay_main(void *arg)
 
 void relay_open(struct relay *relay, uint16_t target)
 {
-    *relay = (struct relay){.target = target, .listeners = {-1, -1}};
+    *relay = (struct relay){.target = target};
     for (int i = 0; i < RELAY_PAIRS_MAX; i++)
         relay->pairs[i] = (struct relay_pair){-1, -1};
     gm_buf_init(&relay->log, LOG_BYTES_MAX);
     uint16_t port = 0;
-    uint16_t next;
-    for (int i = 0; i < PORT_TRIES && relay->listeners[1] < 0; i++) {
-        if (relay->listeners[0] >= 0)
-            (void)close(relay->listeners[0]);
-        relay->listeners[0] = listener_open(0, &port);
-        cr_assert_ge(relay->listeners[0], 0);
-        relay->listeners[1] = listener_open((uint16_t)(port + 1), &next);
-    }
-    cr_assert_ge(relay->listeners[1], 0, "no two free ports in a row");
+    relay->listener = listener_open(0, &port);
+    cr_assert_ge(relay->listener, 0);
     (void)snprintf(relay->address, sizeof relay->address, "tcp://127.0.0.1:%u", port);
     cr_assert_eq(pipe(relay->orders), 0);
     cr_assert_eq(pthread_mutex_init(&relay->lock, NULL), 0);
@@ -179,8 +168,7 @@ void relay_close(struct relay *relay)
     (void)close(relay->orders[1]);
     (void)pthread_join(relay->thread, NULL);
     (void)close(relay->orders[0]);
-    for (int p = 0; p < RELAY_PORTS; p++)
-        (void)close(relay->listeners[p]);
+    (void)close(relay->listener);
     (void)pthread_cond_destroy(&relay->cut);
     (void)pthread_mutex_destroy(&relay->lock);
     gm_buf_fini(&relay->log);

@@ -1,5 +1,5 @@
-/* Somebody on the way between client and server: carries both ports, writes down every byte, and
-   cuts all connections when told to. One thread. */
+/* Somebody on the way between client and server: carries its connections, writes down every byte,
+   and cuts all connections when told to. One thread. */
 #ifndef GM_TEST_WIRE_RELAY_H
 #define GM_TEST_WIRE_RELAY_H
 
@@ -9,7 +9,7 @@
 
 #include "base/bytes.h"
 
-enum { RELAY_PAIRS_MAX = 32, RELAY_PORTS = 2 };
+enum { RELAY_PAIRS_MAX = 32 };
 
 /* A connection and the one that was made for it; -1: none. */
 struct relay_pair {
@@ -18,10 +18,10 @@ struct relay_pair {
 };
 
 struct relay {
-    char address[64];        /* of the control port; blobs on the next one */
-    uint16_t target;         /* control port of the server */
+    char address[64];
+    uint16_t target;         /* the port of the server */
     atomic_uint bytes_per_s; /* of both ways together; 0: as fast as it goes */
-    int listeners[RELAY_PORTS];
+    int listener;
     int orders[2]; /* a pipe: 'c' cuts, its end ends the thread */
     pthread_t thread;
     pthread_mutex_t lock; /* guards what follows */

@@ -30,7 +30,7 @@ static void job_answered(struct raw *raw, uint32_t request)
     gm_buf_fini(&reply);
 }
 
-/* An honest client still gets its answers, on both ports. */
+/* An honest client still gets its answers, on both connections. */
 static void all_is_well(const struct net *net)
 {
     struct gm_client *client = net_client(net, "");
@@ -59,7 +59,7 @@ Test(hostile, a_replayed_frame_is_not_heard_again)
     cr_assert_eq(net_heard(&net, 1), 22);
     /* On another connection it is the same session. */
     struct raw again;
-    raw_greet(&again, gm_server_port(net.server, GM_PORT_BLOBS));
+    raw_greet(&again, &net, GM_PORT_BLOBS);
     again.session = raw.session;
     again.noise = raw.noise;
     job_asked(&again, 1, 5001);
@@ -145,7 +145,7 @@ Test(hostile, a_handshake_of_garbage_is_refused)
     struct gm_buf reply;
     uint8_t frame[GM_FRAME_HEADER_BYTES + GM_NOISE_FIRST_BYTES + GM_KEY_SIZE] = {0};
     net_open(&net);
-    raw_greet(&raw, gm_server_port(net.server, GM_PORT_CONTROL));
+    raw_greet(&raw, &net, GM_PORT_CONTROL);
     gm_frame_header_put(frame, &(struct gm_frame){.type = GM_FRAME_HANDSHAKE_1});
     for (size_t size = GM_FRAME_HEADER_BYTES; size <= sizeof frame; size += 8) {
         raw_send_frame(&raw, 7, (struct gm_bytes){frame, size});
@@ -171,7 +171,7 @@ Test(hostile, a_connection_that_proves_nothing_is_ended_after_the_wait)
     raw_open(&honest, &net, GM_PORT_CONTROL);
     job_asked(&honest, 1, 0);
     job_answered(&honest, 1);
-    raw_greet(&silent, gm_server_port(net.server, GM_PORT_CONTROL));
+    raw_greet(&silent, &net, GM_PORT_CONTROL);
     uint64_t now_ms = gm_clock_monotonic_ns() / 1000000;
     gm_server_tick(net.server, now_ms);
     cr_assert_not(raw_ready(&silent, 0), "not at once");
@@ -205,9 +205,8 @@ Test(hostile, a_port_takes_connections_again_after_peers_that_left_early)
     enum { CALL_MS = 500, CALLS = 200 };
     struct net net;
     net_open(&net);
-    for (int port = 0; port < GM_PORT_COUNT; port++)
-        for (int i = 0; i < 100; i++)
-            leave_early(gm_server_port(net.server, (enum gm_port)port));
+    for (int i = 0; i < 200; i++)
+        leave_early(gm_server_port(net.server));
     for (int port = 0; port < GM_PORT_COUNT; port++) {
         struct gm_client *client = net_client(&net, "");
         enum gm_status status = GM_TIMEOUT;
@@ -255,21 +254,19 @@ Test(hostile, other_protocols_and_garbage_are_hung_up_on)
     net_open(&net);
     for (size_t i = 0; i < sizeof garbage; i++)
         garbage[i] = (uint8_t)(i * 73 + 1);
-    for (int port = 0; port < GM_PORT_COUNT; port++) {
-        uint16_t number = gm_server_port(net.server, (enum gm_port)port);
-        raw_connect(&raw, number);
-        (void)raw_send(&raw, http, sizeof http - 1);
-        cr_assert(raw_ended(&raw));
-        raw_close(&raw);
-        raw_connect(&raw, number);
-        (void)raw_send(&raw, garbage, sizeof garbage);
-        cr_assert(raw_ended(&raw));
-        raw_close(&raw);
-        raw_connect(&raw, number);
-        (void)raw_send(&raw, wrong_kind, sizeof wrong_kind);
-        cr_assert(raw_ended(&raw));
-        raw_close(&raw);
-    }
+    const uint16_t number = gm_server_port(net.server);
+    raw_connect(&raw, number);
+    (void)raw_send(&raw, http, sizeof http - 1);
+    cr_assert(raw_ended(&raw));
+    raw_close(&raw);
+    raw_connect(&raw, number);
+    (void)raw_send(&raw, garbage, sizeof garbage);
+    cr_assert(raw_ended(&raw));
+    raw_close(&raw);
+    raw_connect(&raw, number);
+    (void)raw_send(&raw, wrong_kind, sizeof wrong_kind);
+    cr_assert(raw_ended(&raw));
+    raw_close(&raw);
     all_is_well(&net);
     net_close(&net);
 }
@@ -282,7 +279,7 @@ Test(hostile, half_a_frame_and_then_silence_or_the_end_disturbs_nobody)
     struct raw silent[CONNECTIONS];
     net_open(&net);
     for (int i = 0; i < CONNECTIONS; i++) {
-        raw_greet(&silent[i], gm_server_port(net.server, (enum gm_port)(i % GM_PORT_COUNT)));
+        raw_greet(&silent[i], &net, (enum gm_port)(i % GM_PORT_COUNT));
         cr_assert(raw_send(&silent[i], promise, (size_t)(i % 12 + 1)));
         if (i % 2 == 0)
             raw_close(&silent[i]);
@@ -306,7 +303,7 @@ Test(hostile, a_frame_that_claims_too_much_ends_its_connection_before_it_comes)
             uint64_t claim = i < 2 ? claims[i] : GM_WIRE_BYTES_MAX + 4096;
             for (int b = 0; b < 8; b++)
                 length[b] = (uint8_t)(claim >> (56 - 8 * b));
-            raw_greet(&raw, gm_server_port(net.server, (enum gm_port)port));
+            raw_greet(&raw, &net, (enum gm_port)port);
             cr_assert(raw_send(&raw, length, sizeof length));
             cr_assert(raw_ended(&raw));
             raw_close(&raw);

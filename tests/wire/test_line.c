@@ -131,8 +131,7 @@ static bool has_ipv6(void)
 static void host_both_ports_request(const struct net *net, const char *host)
 {
     char address[NET_ADDRESS_CHARS];
-    (void)snprintf(address, sizeof address, "tcp://%s:%u", host,
-                   gm_server_port(net->server, GM_PORT_CONTROL));
+    (void)snprintf(address, sizeof address, "tcp://%s:%u", host, gm_server_port(net->server));
     struct gm_client *client = net_client(net, address);
     net_ask_job(client, GM_PORT_CONTROL, 1);
     net_ask_job(client, GM_PORT_BLOBS, 2);
@@ -143,8 +142,7 @@ Test(line, a_broker_at_every_address_answers_at_each)
 {
     struct net net;
     net_open(&net);
-    (void)snprintf(net.address, sizeof net.address, "tcp://*:%u",
-                   gm_server_port(net.server, GM_PORT_CONTROL));
+    (void)snprintf(net.address, sizeof net.address, "tcp://*:%u", gm_server_port(net.server));
     net_shut(&net);
     net_reopen(&net);
     host_both_ports_request(&net, "127.0.0.1");
@@ -317,7 +315,7 @@ Test(line, a_broker_at_localhost_answers_whatever_that_is)
     struct net net;
     net_open(&net);
     (void)snprintf(net.address, sizeof net.address, "tcp://localhost:%u",
-                   gm_server_port(net.server, GM_PORT_CONTROL));
+                   gm_server_port(net.server));
     net_shut(&net);
     net_reopen(&net);
     host_both_ports_request(&net, "127.0.0.1");

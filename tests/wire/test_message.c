@@ -97,18 +97,7 @@ static void fields_compare(const struct gm_message *a, const struct gm_message *
 static void encode(const struct gm_message *message, struct gm_buf *out)
 {
     gm_buf_init(out, GM_WIRE_BYTES_MAX);
-    cr_assert_eq(gm_message_encode(message, GM_FEATURES_ALL, out), GM_OK, "%s",
-                 gm_message_name(message->type));
-}
-
-/* All that the message's fields came with. */
-static uint64_t features_of(uint64_t type)
-{
-    uint64_t features = 0;
-    for (const struct gm_field *field = gm_message_fields(type); field->kind != GM_FIELD_END;
-         field++)
-        features |= field->since;
-    return features;
+    cr_assert_eq(gm_message_encode(message, out), GM_OK, "%s", gm_message_name(message->type));
 }
 
 /* Decoded and encoded again gives the same bytes; or it is refused, with a reason. */
@@ -122,16 +111,10 @@ static bool bytes_accepted(struct gm_bytes bytes)
         cr_assert_neq(err.text[0], '\0');
         return false;
     }
-    bool same = false; /* for a peer who knows some of what its fields came with */
-    const uint64_t own = features_of(message.type);
-    for (uint64_t less = 0, more = 1; more != 0 && !same; more = less = (less - own) & own) {
-        gm_buf_init(&again, GM_WIRE_BYTES_MAX);
-        const enum gm_status status = gm_message_encode(&message, GM_FEATURES_ALL & ~less, &again);
-        cr_assert(status == GM_OK || status == GM_UNSUPPORTED);
-        same = status == GM_OK && gm_bytes_equal(gm_buf_view(&again), bytes);
-        gm_buf_fini(&again);
-    }
-    cr_assert(same, "two encodings of one %s", gm_message_name(message.type));
+    encode(&message, &again);
+    cr_assert(gm_bytes_equal(gm_buf_view(&again), bytes), "two encodings of one %s",
+              gm_message_name(message.type));
+    gm_buf_fini(&again);
     return true;
 }
 
@@ -274,8 +257,8 @@ Test(message, every_number_is_bounded_where_it_means_a_place)
             number++;
             memcpy((char *)&sample.message + fields[i].offset, &number, sizeof number);
             gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
-            cr_assert_eq(gm_message_encode(&sample.message, GM_FEATURES_ALL, &bytes), GM_LIMIT,
-                         "%s", fields[i].name);
+            cr_assert_eq(gm_message_encode(&sample.message, &bytes), GM_LIMIT, "%s",
+                         fields[i].name);
             gm_buf_fini(&bytes);
             bounds++;
         }
@@ -284,10 +267,10 @@ Test(message, every_number_is_bounded_where_it_means_a_place)
     cr_assert_ge(bounds, 12);
 }
 
-/* What a worker says of its devices, byte by byte; to a broker who knows no later fields. */
+/* What a worker says of its devices, byte by byte. */
 Test(message, a_slot_and_its_profiles_have_known_bytes)
 {
-    static const uint8_t known[] = {0xa9, 0x00, 0x0a, 0x01, 0x62, 'g',  'm',  0x02, 0x08, 0x03,
+    static const uint8_t known[] = {0xb1, 0x00, 0x0a, 0x01, 0x62, 'g',  'm',  0x02, 0x08, 0x03,
                                     0x18, 0x40, 0x04, 0x05, 0x05, 0x0f, 0x06, 0x03, 0x07, 0x50,
                                     'd',  'e',  'v',  'i',  'c',  'e',  0,    0,    0,    0,
                                     0,    0,    0,    0,    0,    0,    0x08, 0x60};
@@ -301,49 +284,16 @@ Test(message, a_slot_and_its_profiles_have_known_bytes)
                                            .device = "device"}};
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
-    cr_assert_eq(gm_message_encode(&message, GM_FEATURE_CREDITS, &bytes), GM_OK);
-    cr_assert_eq(bytes.size_bytes, sizeof known);
+    cr_assert_eq(gm_message_encode(&message, &bytes), GM_OK);
+    cr_assert_gt(bytes.size_bytes, sizeof known);
     cr_assert_arr_eq(bytes.data, known, sizeof known);
+    cr_assert(bytes_accepted(gm_buf_view(&bytes)));
     bytes.data[15] = 0x10;
     cr_assert_not(bytes_accepted(gm_buf_view(&bytes)), "a seventeenth slot");
     bytes.data[15] = 0x0f;
     bytes.data[17] = 0x04;
     cr_assert_not(bytes_accepted(gm_buf_view(&bytes)), "a profile that nobody knows");
     gm_buf_fini(&bytes);
-}
-
-/* Fields that were added since the first release go to nobody who does not know them, and are zero
-   where they did not come. */
-Test(message, a_peer_of_the_first_release_gets_the_fields_that_it_knows)
-{
-    static struct sample sample;
-    uint64_t seed = 7;
-    for (size_t t = 0; t < TYPES; t++) {
-        const struct gm_field *fields = gm_message_fields(message_types[t]);
-        struct gm_message found;
-        struct gm_buf bytes;
-        sample_draw(&sample, message_types[t], &seed);
-        gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
-        const enum gm_status status = gm_message_encode(&sample.message, 0, &bytes);
-        if (status == GM_UNSUPPORTED) /* a message that it does not know */
-            continue;
-        cr_assert_eq(status, GM_OK);
-        cr_assert_eq(gm_message_decode(gm_buf_view(&bytes), &found, NULL), GM_OK);
-        for (size_t i = 0; fields[i].kind != GM_FIELD_END; i++) {
-            static const uint8_t zeros[GM_KEY_BYTES];
-            if (fields[i].since == 0)
-                continue;
-            cr_assert_neq(fields[i].since & GM_FEATURES_ALL, 0, "a feature that nobody has");
-            if (fields[i].kind == GM_FIELD_EXACT)
-                cr_assert_arr_eq((char *)&found + fields[i].offset, zeros, fields[i].max);
-            memset((char *)&sample.message + fields[i].offset, 0,
-                   fields[i].kind == GM_FIELD_EXACT ? fields[i].max
-                   : fields[i].kind == GM_FIELD_U64 ? sizeof(uint64_t)
-                                                    : sizeof(struct gm_bytes));
-        }
-        fields_compare(&sample.message, &found);
-        gm_buf_fini(&bytes);
-    }
 }
 
 Test(message, what_exceeds_a_bound_is_not_sent_either)
@@ -353,13 +303,13 @@ Test(message, what_exceeds_a_bound_is_not_sent_either)
     gm_buf_init(&out, 4 * GM_WIRE_BYTES_MAX);
     struct gm_message message = {.type = GM_MESSAGE_PIECE};
     message.piece.data = (struct gm_bytes){much, sizeof much};
-    cr_assert_eq(gm_message_encode(&message, GM_FEATURES_ALL, &out), GM_LIMIT);
+    cr_assert_eq(gm_message_encode(&message, &out), GM_LIMIT);
     message = (struct gm_message){.type = GM_MESSAGE_ATTEST};
     message.attest.roots = (struct gm_bytes){much, GM_ROOT_BYTES + 1};
-    cr_assert_eq(gm_message_encode(&message, GM_FEATURES_ALL, &out), GM_LIMIT);
+    cr_assert_eq(gm_message_encode(&message, &out), GM_LIMIT);
     message = (struct gm_message){.type = GM_MESSAGE_ERROR};
     message.error.text = (struct gm_bytes){much, GM_WIRE_TEXT_MAX + 1};
-    cr_assert_eq(gm_message_encode(&message, GM_FEATURES_ALL, &out), GM_LIMIT);
+    cr_assert_eq(gm_message_encode(&message, &out), GM_LIMIT);
     gm_buf_fini(&out);
 }
 
@@ -435,7 +385,7 @@ Test(frame, what_is_not_of_this_version_is_no_frame)
 
 /* ---- addresses ---- */
 
-Test(address, the_blob_port_is_the_next_one)
+Test(address, its_port_is_read_and_replaced)
 {
     char out[GM_ADDRESS_CHARS];
     uint32_t port;
@@ -443,8 +393,6 @@ Test(address, the_blob_port_is_the_next_one)
     cr_assert_eq(port, 7700);
     cr_assert_eq(gm_address_with_port("tcp://host.example:7700", 7701, out, NULL), GM_OK);
     cr_assert_str_eq(out, "tcp://host.example:7701");
-    cr_assert(gm_address_port_is_free("tcp://127.0.0.1:0"));
-    cr_assert_not(gm_address_port_is_free("tcp://127.0.0.1:1"));
 }
 
 Test(address, a_machine_to_connect_to_has_a_host_and_a_port)
@@ -485,27 +433,14 @@ Test(address, mistakes_are_named)
     cr_assert_eq(gm_address_with_port(longest, 78, out, &err), GM_USAGE);
 }
 
-/* A HELLO that ends with one or both of the step times, which came with one feature. */
-static enum gm_status step_times_decode(bool lora, bool qlora)
+Test(message, no_field_may_be_left_out)
 {
-    enum { KEY_LORA = 11, KEY_QLORA };
-    const struct gm_message hello = {.type = GM_MESSAGE_HELLO};
     struct gm_message decoded;
     struct gm_buf bytes;
-    gm_buf_init(&bytes, 256);
-    cr_assert_eq(gm_message_encode(&hello, 0, &bytes), GM_OK);
-    bytes.data[0] += (uint8_t)(lora + qlora); /* the size of the map */
-    gm_buf_append(&bytes, (uint8_t[]){KEY_LORA, 1}, lora ? 2 : 0);
-    gm_buf_append(&bytes, (uint8_t[]){KEY_QLORA, 1}, qlora ? 2 : 0);
-    const enum gm_status status = gm_message_decode(gm_buf_view(&bytes), &decoded, NULL);
+    encode(&(struct gm_message){.type = GM_MESSAGE_HELLO}, &bytes);
+    cr_assert_eq(gm_message_decode(gm_buf_view(&bytes), &decoded, NULL), GM_OK);
+    bytes.data[0]--;       /* the size of the map */
+    bytes.size_bytes -= 2; /* the last key, and its empty text */
+    cr_assert_eq(gm_message_decode(gm_buf_view(&bytes), &decoded, NULL), GM_INVALID);
     gm_buf_fini(&bytes);
-    return status;
-}
-
-Test(message, fields_of_one_feature_come_all_or_not_at_all)
-{
-    cr_assert_eq(step_times_decode(false, false), GM_OK);
-    cr_assert_eq(step_times_decode(true, true), GM_OK);
-    cr_assert_neq(step_times_decode(true, false), GM_OK);
-    cr_assert_neq(step_times_decode(false, true), GM_OK);
 }

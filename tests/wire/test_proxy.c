@@ -148,7 +148,7 @@ Test(proxy, one_allowed_port_is_enough_and_refusals_are_explained)
     net_open(&net);
     net_open(&other);
     (void)snprintf(settings, sizeof settings, "BasicAuth me top-secret\nConnectPort %u",
-                   gm_server_port(net.server, GM_PORT_CONTROL));
+                   gm_server_port(net.server));
     tinyproxy_open(&proxy, settings);
     connect_through(&net, "me:top%2Dsecret@", &proxy, NULL);
     connect_through(&net, "", &proxy, "HTTP 407: it needs a user name");
@@ -178,7 +178,7 @@ static void firewall_raise(const struct net *net)
         struct sockaddr_in at = {0};
         socklen_t size = sizeof at;
         if (getsockname(fd, (struct sockaddr *)&at, &size) == 0 && at.sin_family == AF_INET &&
-            ntohs(at.sin_port) == gm_server_port(net->server, GM_PORT_CONTROL) &&
+            ntohs(at.sin_port) == gm_server_port(net->server) &&
             setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) != 0)
             cr_skip_test("no socket filters here");
     }

@@ -51,7 +51,7 @@ static void piece_send(struct gm_client *client, uint64_t index)
     gm_mem_free(piece);
 }
 
-Test(session, both_ports_answer_whoever_has_the_key)
+Test(session, both_connections_answer_whoever_has_the_key)
 {
     struct net net;
     net_open(&net);
@@ -59,7 +59,6 @@ Test(session, both_ports_answer_whoever_has_the_key)
     net_ask_job(client, GM_PORT_CONTROL, 1);
     net_ask_job(client, GM_PORT_BLOBS, 2);
     cr_assert(gm_key_public_equal(&net.peer, &net.worker.public_key), "the server knows who asks");
-    cr_assert_eq(net.features, GM_FEATURES_ALL, "and what it knows");
     piece_fetch(client, 3);
     piece_send(client, 4);
     gm_client_close(client);
@@ -104,27 +103,24 @@ Test(session, threads_that_share_a_client_get_their_own_answers)
     net_close(&net);
 }
 
-Test(session, a_long_answer_comes_to_those_who_take_one)
+Test(session, a_control_message_may_be_long)
 {
     struct net net;
     struct gm_error err;
     struct gm_reply reply;
-    struct gm_client *client = NULL;
     const struct gm_message state = {.type = GM_MESSAGE_STATE_ASK};
     net_open(&net);
-    for (int older = 0; older < 2; older++) {
-        const struct gm_client_config config = {.address = net.address,
-                                                .key = &net.worker,
-                                                .broker = net.key.public_key,
-                                                .unknown = older == 0 ? 0 : GM_FEATURE_LONG};
-        cr_assert_eq(gm_client_open(&config, &client, NULL), GM_OK);
-        enum gm_status status = gm_client_ask(client, GM_PORT_CONTROL, &state, NET_WAIT_MS,
-                                              GM_MESSAGE_LEASE, &reply, NULL, &err);
-        cr_assert_eq(status, older == 0 ? GM_OK : GM_LIMIT, "an error, and not silence");
-        if (status == GM_OK)
-            gm_reply_fini(&reply);
-        gm_client_close(client);
-    }
+    struct gm_client *client = net_client(&net, "");
+    cr_assert_eq(gm_client_ask(client, GM_PORT_CONTROL, &state, NET_WAIT_MS, GM_MESSAGE_LEASE,
+                               &reply, NULL, &err),
+                 GM_OK, "%s", err.text);
+    gm_reply_fini(&reply);
+    cr_assert_eq(
+        gm_client_ask(client, GM_PORT_CONTROL,
+                      &(struct gm_message){.type = GM_MESSAGE_STATE_ASK, .state_ask.step = 1},
+                      NET_WAIT_MS, GM_MESSAGE_LEASE, &reply, NULL, &err),
+        GM_LIMIT, "an error, and not silence");
+    gm_client_close(client);
     net_close(&net);
 }
 
@@ -326,7 +322,7 @@ Test(session, a_client_gets_through_after_it_was_hung_up_on)
     enum { TIMES = 6, PAUSES_MS = 500 };
     struct net net;
     net_open(&net);
-    const uint16_t port = gm_server_port(net.server, GM_PORT_CONTROL);
+    const uint16_t port = gm_server_port(net.server);
     net_shut(&net);
     struct gm_client *client = net_client(&net, "");
     struct asker asker = {.client = client};
@@ -349,7 +345,7 @@ Test(session, a_session_outlives_its_connection)
     struct relay relay;
     struct gm_error err = {.status = GM_OK};
     net_open(&net);
-    relay_open(&relay, gm_server_port(net.server, GM_PORT_CONTROL));
+    relay_open(&relay, gm_server_port(net.server));
     struct gm_client *client = net_client(&net, relay.address);
     net_ask_job(client, GM_PORT_CONTROL, 1);
     net_ask_job(client, GM_PORT_BLOBS, 1);
@@ -408,17 +404,10 @@ Test(session, a_port_in_use_is_named)
     struct net net;
     struct gm_server *second;
     struct gm_error err;
-    char address[64];
     net_open(&net);
     cr_assert_eq(open_at(&net, net.address, &second, &err), GM_IO);
     cr_assert_not_null(strstr(err.text, net.address), "%s", err.text);
     cr_assert_not_null(strstr(err.text, "in use"), "%s", err.text);
-    /* The blob port alone: the one before it is free or not, but this one is taken. */
-    (void)snprintf(address, sizeof address, "tcp://127.0.0.1:%u",
-                   gm_server_port(net.server, GM_PORT_BLOBS));
-    cr_assert_eq(open_at(&net, address, &second, &err), GM_IO);
-    cr_assert_not_null(strstr(err.text, address), "%s", err.text);
-    cr_assert_eq(open_at(&net, "tcp://127.0.0.1:65535", &second, &err), GM_USAGE);
     cr_assert_eq(open_at(&net, "127.0.0.1:7700", &second, &err), GM_USAGE);
     struct gm_client *client = net_client(&net, "");
     net_ask_job(client, GM_PORT_CONTROL, 1);
@@ -436,8 +425,7 @@ Test(session, two_brokers_with_one_port_number_at_two_addresses_are_two_brokers)
     char address[64];
     net_open(&net);
     gm_key_from_seed(&other, (const uint8_t[GM_KEY_SIZE]){9});
-    (void)snprintf(address, sizeof address, "tcp://127.0.0.2:%u",
-                   gm_server_port(net.server, GM_PORT_CONTROL));
+    (void)snprintf(address, sizeof address, "tcp://127.0.0.2:%u", gm_server_port(net.server));
     struct gm_server_config server = {.key = &other, .address = address};
     if (gm_server_open(&server, &second, &err) != GM_OK)
         cr_skip_test("no second loopback address here");
@@ -491,7 +479,7 @@ Test(session, who_listens_sees_no_weight_and_no_job_name)
     struct net net;
     struct relay relay;
     net_open(&net);
-    relay_open(&relay, gm_server_port(net.server, GM_PORT_CONTROL));
+    relay_open(&relay, gm_server_port(net.server));
     struct gm_client *client = net_client(&net, relay.address);
     net_ask_job(client, GM_PORT_CONTROL, 1);
     piece_send(client, 7);  /* a gradient goes up */

@@ -307,8 +307,7 @@ struct gm_client *depot_client(const struct depot *depot, const char *address)
 {
     char own[64];
     struct gm_client *client = NULL;
-    (void)snprintf(own, sizeof own, "tcp://127.0.0.1:%u",
-                   gm_server_port(depot->server, GM_PORT_CONTROL));
+    (void)snprintf(own, sizeof own, "tcp://127.0.0.1:%u", gm_server_port(depot->server));
     struct gm_client_config config = {.address = address[0] == '\0' ? own : address,
                                       .key = &depot->worker,
                                       .broker = depot->key.public_key};

@@ -143,7 +143,7 @@ Test(bypass, a_proxy_carries_downloads_but_opens_no_way_into_this_network)
         fixture_open(&way, near ? "tcp://127.0.0.1:7700" : "tcp://192.0.2.1:7700");
         gm_client_close(way.transfer.client);
         (void)snprintf(broker, sizeof broker, "tcp://127.0.0.1:%u",
-                       gm_server_port(way.depot.server, GM_PORT_CONTROL));
+                       gm_server_port(way.depot.server));
         const struct gm_client_config config = {.address = broker,
                                                 .key = &way.depot.key,
                                                 .broker = way.depot.key.public_key,

@@ -192,7 +192,7 @@ static void shift_begin(struct shift *shift, const struct desk *desk,
     char address[64];
     shift->folder = gm_folder_new();
     (void)snprintf(address, sizeof address, "tcp://127.0.0.1:%u",
-                   gm_server_port(desk->depot.server, GM_PORT_CONTROL));
+                   gm_server_port(desk->depot.server));
     struct gm_client_config client = {
         .address = address, .key = &desk->depot.worker, .broker = *pinned};
     cr_assert_eq(gm_client_open(&client, &shift->client, &shift->err), GM_OK);

@@ -327,7 +327,7 @@ static void shift(struct desk *desk, uint64_t leases, enum gm_lie lie, uint64_t 
     char address[64];
     desk->leases_left = leases;
     (void)snprintf(address, sizeof address, "tcp://127.0.0.1:%u",
-                   gm_server_port(desk->depot.server, GM_PORT_CONTROL));
+                   gm_server_port(desk->depot.server));
     struct gm_client_config wire = {
         .address = address, .key = &desk->depot.worker, .broker = desk->depot.key.public_key};
     cr_assert_eq(gm_client_open(&wire, &client, &err), GM_OK);

@@ -66,7 +66,7 @@ Test(transfer, blobs_come_whole_from_a_depot_that_is_busy_and_hangs_up)
     static struct relay relay;
     struct gm_error err = {.status = GM_OK};
     depot_open(&way.depot);
-    relay_open(&relay, gm_server_port(way.depot.server, GM_PORT_CONTROL));
+    relay_open(&relay, gm_server_port(way.depot.server));
     way_open(&way, relay.address);
     way.depot.relay = &relay;
     way.depot.busy_each = 3;
@@ -206,7 +206,7 @@ Test(transfer, blobs_arrive_at_a_depot_that_is_busy_and_hangs_up)
     struct gm_blob_name names[PUT_COUNT];
     struct gm_error err = {.status = GM_OK};
     depot_open(&way.depot);
-    relay_open(&relay, gm_server_port(way.depot.server, GM_PORT_CONTROL));
+    relay_open(&relay, gm_server_port(way.depot.server));
     way_open(&way, relay.address);
     own_fill(&way, names);
     way.depot.relay = &relay;
@@ -277,7 +277,7 @@ Test(transfer, over_a_slow_line_no_piece_is_given_up)
     static struct relay relay;
     struct gm_error err = {.status = GM_OK};
     depot_open(&way.depot);
-    relay_open(&relay, gm_server_port(way.depot.server, GM_PORT_CONTROL));
+    relay_open(&relay, gm_server_port(way.depot.server));
     atomic_store(&relay.bytes_per_s, 190000);
     way_open(&way, relay.address);
     atomic_ullong moved_bytes = 0;

@@ -19,7 +19,6 @@
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 #include "job/cost.h"
-#include "message/reasons.h"
 #include "rules/audit.h"
 
 static uint64_t budget_left_nano(const struct gm_broker *broker, const struct gm_broker_job *job)
@@ -369,17 +368,18 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
         return GM_REASON_NONE;
     gm_hex_encode(id, job->id.bytes, GM_ID_BYTES);
     if (price_exceeds_limit(broker, job)) {
-        (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                       GM_JOB_PRICE_TEXT ": it is %s per TFLOPS-hour, and the job pays at most %s; "
-                                         "to pay more, run gradmill budget %s 0 --max-price PRICE",
-                       GM_MONEY(gm_broker_price(broker), currency),
-                       GM_MONEY(price_limit(broker, job), currency), id);
+        (void)snprintf(
+            out, GM_WIRE_TEXT_MAX,
+            "waits for a lower price: it is %s per TFLOPS-hour, and the job pays at most %s; "
+            "to pay more, run gradmill budget %s 0 --max-price PRICE",
+            GM_MONEY(gm_broker_price(broker), currency),
+            GM_MONEY(price_limit(broker, job), currency), id);
         return GM_REASON_PRICE_TOO_HIGH;
     }
     if (is_over_redo_limit(job)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                       GM_JOB_OWNER_TEXT ": work worth %s had to be redone after proven "
-                                         "fraud, more than --redo allows",
+                       "waits for its owner: work worth %s had to be redone after proven "
+                       "fraud, more than --redo allows",
                        GM_MONEY(budget->redone_nano - budget->returned_nano, currency));
         return GM_REASON_NEEDS_OWNER;
     }
@@ -392,8 +392,7 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
                        reserved_nano(broker, job) == held;
     if (recheck_exceeds_redo(broker, job) || (lacks && need <= there)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                       GM_JOB_OWNER_TEXT
-                       ": the recheck needs more than the %s that --redo "
+                       "waits for its owner: the recheck needs more than the %s that --redo "
                        "leaves; gradmill recheck pays, and with --keep goes on without it",
                        GM_MONEY(gm_broker_redo_left_nano(job), currency));
         return GM_REASON_NEEDS_OWNER;
@@ -401,8 +400,7 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
     if (!lacks)
         return GM_REASON_NONE;
     (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                   GM_JOB_CREDITS_TEXT
-                   ": its budget has %s left, and the next task may cost %s; "
+                   "waits for credits: its budget has %s left, and the next task may cost %s; "
                    "add to it with gradmill budget %s AMOUNT (gradmill terms says how to get "
                    "credits)",
                    GM_MONEY(there, currency), GM_MONEY(need, currency), id);
@@ -461,7 +459,7 @@ enum gm_status gm_broker_trusted_work_charge(struct gm_broker *broker, struct gm
            which audits cannot reach must not use it up. */
         const bool forced =
             task != NULL && task->replay == GM_BROKER_FORCED &&
-            (gm_broker_owed_ppm(broker, job, true) == 0 ||
+            (gm_broker_owed_ppm(broker, job) == 0 ||
              gm_broker_key_is_new(broker, &task->key, gm_broker_task_flops(job, task->id)));
         budget->newcomers_nano += forced ? nano : 0;
     }

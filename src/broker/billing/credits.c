@@ -18,7 +18,6 @@
 #include "broker/state/records/record.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "message/reasons.h"
 
 enum {
     POSTINGS_BYTES = 48 << 10, /* One reply carries at most this many bytes of postings. */
@@ -60,7 +59,7 @@ enum gm_status gm_broker_credits_lack(struct gm_broker *broker, const struct gm_
                                    "the credits are being transferred from another broker");
     const char *currency = broker->config.currency;
     const enum gm_status status = gm_broker_out_error(
-        broker->out, broker->event->handle, GM_REFUSED, 0, "only %s" GM_WIRE_CREDITS_LACK "%s",
+        broker->out, broker->event->handle, GM_REFUSED, 0, "only %s are available, not %s",
         GM_MONEY(there_nano, currency), GM_MONEY(wanted_nano, currency));
     return gm_broker_refused_because(broker, GM_REASON_NEEDS_CREDITS, status);
 }

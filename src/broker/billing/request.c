@@ -48,16 +48,13 @@ static enum gm_status arguments_hash(const struct gm_message *message, struct gm
     const bool workers =
         message->type == GM_MESSAGE_SUBMIT && message->submit.workers.size_bytes > 0;
     const bool second = message->type == GM_MESSAGE_SUBMIT && message->submit.second.size_bytes > 0;
-    const uint64_t features = GM_FEATURE_CREDITS | GM_FEATURE_PAYOUT |
-                              (recheck ? GM_FEATURE_RECHECK : 0) |
-                              (workers ? GM_FEATURE_MEMBERS : 0) | (second ? GM_FEATURE_TWINS : 0);
+    (void)recheck, (void)workers, (void)second;
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_WIRE_CONTROL_BYTES_MAX);
     if (message->type == GM_MESSAGE_CREDIT)
         gm_buf_append(&bytes, request_id_from_note(&message->credit).bytes, GM_REQUEST_ID_BYTES);
-    const enum gm_status status = message->type == GM_MESSAGE_CREDIT
-                                      ? bytes.status
-                                      : gm_message_encode(message, features, &bytes);
+    const enum gm_status status =
+        message->type == GM_MESSAGE_CREDIT ? bytes.status : gm_message_encode(message, &bytes);
     if (status == GM_OK)
         *out = gm_blake3_derive("gradmill 2026-12-26 request 1", bytes.data, bytes.size_bytes);
     gm_buf_fini(&bytes);

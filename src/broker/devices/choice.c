@@ -57,18 +57,14 @@ bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_brok
                             const struct gm_broker_parked *request)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &request->key);
-    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
-    const uint64_t features = peer == NULL ? 0 : peer->slots[request->slot].features;
     const struct gm_fit_offer offer = {
         .memory_bytes = request->memory_bytes,
-        .room = {(features & GM_FEATURE_RECOMPUTE) != 0, request->host_memory_bytes},
+        .host_bytes = request->host_memory_bytes,
         .segment_bytes = request->segment_bytes,
         .flops_per_s = gm_broker_slot_rate(broker, job, &request->key, request->slot)};
     if (!gm_fit_offer_can_run_segment(&job->sizes, &offer) || (worker != NULL && worker->banned) ||
         gm_broker_unpaid_declined(broker, job, request) ||
         (!request->house && gm_broker_segment_price(broker, job) < request->price_min))
-        return false;
-    if ((gm_fit_recipe_features(&job->recipe) & ~features) != 0)
         return false;
     for (enum gm_task_kind kind = GM_TASK_GRADIENT; kind <= GM_TASK_PACK; kind++) {
         const enum gm_broker_lack lack = gm_fit_segment_has_task_kind(&job->sizes, kind)
@@ -313,7 +309,7 @@ static void job_capacity_update(struct gm_broker *broker, struct gm_broker_job *
     }
     supply->replayable = gm_mode_is_replayable(capacity, broker->config.lease_ms_min);
     const struct gm_recipe owing =
-        gm_audit_recipe_owing(&job->recipe, gm_broker_owed_ppm(broker, job, false));
+        gm_audit_recipe_owing(&job->recipe, gm_broker_owed_ppm(broker, job));
     supply->shards_ms = gm_mode_sharded_step_ms(capacity, &owing);
     if (capacity->shard_flops_per_s > 0)
         supply->alone_ms = (double)job->sizes.cost.step_flops * 1000 / capacity->shard_flops_per_s;

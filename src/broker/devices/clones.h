@@ -9,8 +9,8 @@
 
 #include "broker/state/state.h"
 
-/* Whether a process other than `instance` is at work in the slot. Older workers name no instance,
-   so the result is false if either process is one. */
+/* Whether a process other than `instance` is at work in the slot. The result is false if either
+ * instance is all zeros. */
 bool gm_broker_slot_is_taken(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                              uint32_t slot, const uint8_t instance[static GM_ID_BYTES]);
 /* Chooses the slot for a HELLO. Returns GM_BUSY while the holder's fate is unknown, and GM_EXISTS

@@ -18,40 +18,10 @@
 
 _Static_assert(GM_PROFILES_ALL == (1 << GM_PROFILE_COUNT) - 1, "messages know every profile");
 
-static const uint32_t VERSION_1 = 1u << GM_PROFILE_TENSOR25_1 | 1u << GM_PROFILE_TENSOR24_1;
-
-/* Whether it is unknown if an older worker's device has tensor cores. Only HELLO says so, and a
-   restarted broker has not received it. */
-static bool tensor_cores_unknown(const struct gm_broker_slot *slot, uint32_t profiles)
+bool gm_broker_knows(const struct gm_op_set *operations, const struct gm_broker_job *job,
+                     enum gm_task_kind kind)
 {
-    const uint64_t told = slot->features & (GM_FEATURE_NATIVE | GM_FEATURE_TENSOR_2);
-    return !slot->greeted && told == GM_FEATURE_NATIVE && (profiles & VERSION_1) != 0;
-}
-
-/* Whether the slot may compute these profiles wrongly. Earlier releases assume that their tensor
-   cores compute version 1 of a tensor profile. Where their start-up test missed the difference,
-   results are sometimes wrong through nobody's fault. */
-static bool may_miscompute(const struct gm_broker_slot *slot, uint32_t profiles)
-{
-    return tensor_cores_unknown(slot, profiles) ||
-           ((profiles & VERSION_1) >> slot->native & 1) != 0;
-}
-
-bool gm_broker_knows(const struct gm_broker_slot *slot, const struct gm_op_set *operations,
-                     const struct gm_broker_job *job, enum gm_task_kind kind)
-{
-    const uint64_t known = slot == NULL ? 0 : slot->features;
-    return gm_op_set_holds(operations, &job->needs.operations[kind]) &&
-           (job->needs.features[kind] & ~known) == 0 &&
-           (slot == NULL || !may_miscompute(slot, job->needs.profiles[kind]));
-}
-
-uint64_t gm_broker_memory_needed(const struct gm_broker_slot *slot, uint64_t host_bytes,
-                                 const struct gm_broker_job *job, enum gm_task_kind kind)
-{
-    const bool recomputes = slot != NULL && (slot->features & GM_FEATURE_RECOMPUTE) != 0;
-    return gm_task_memory_needed(&job->sizes.memory[kind],
-                                 (struct gm_task_room){recomputes, host_bytes});
+    return gm_op_set_holds(operations, &job->needs.operations[kind]);
 }
 
 static unsigned long long mib(uint64_t bytes)
@@ -63,10 +33,7 @@ const char *gm_broker_memory_hint(const struct gm_task_memory *memory, uint64_t 
                                   char out[static GM_BROKER_MEMORY_HINT_SIZE])
 {
     out[0] = '\0';
-    if (mib(memory->least_bytes) < mib(needed_bytes))
-        snprintf(out, GM_BROKER_MEMORY_HINT_SIZE, "; with a newer gradmill %llu MiB are enough",
-                 mib(memory->least_bytes));
-    else if (mib(memory->offloaded_bytes) < mib(needed_bytes))
+    if (mib(memory->offloaded_bytes) < mib(needed_bytes))
         snprintf(out, GM_BROKER_MEMORY_HINT_SIZE,
                  "; a GPU with %llu MiB of host memory needs only %llu MiB",
                  mib(memory->host_bytes), mib(memory->offloaded_bytes));
@@ -78,15 +45,6 @@ bool gm_broker_greeted(const struct gm_broker *broker, const struct gm_key_publi
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     return peer != NULL && peer->slots[slot].greeted;
-}
-
-bool gm_broker_needs_hello(const struct gm_broker *broker, const struct gm_broker_parked *request)
-{
-    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
-    uint32_t profiles = broker->index.archive_profiles;
-    for (size_t i = 0; i < broker->index.active_count; i++)
-        profiles |= broker->index.active[i]->needs.profiles[GM_TASK_GRADIENT];
-    return peer != NULL && tensor_cores_unknown(&peer->slots[request->slot], profiles);
 }
 
 enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -107,10 +65,10 @@ enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct
         return GM_BROKER_LACKS_DATA;
     if (profile != GM_PROFILE_PRIVATE && (request->profiles >> gm_profile_offer(profile) & 1) == 0)
         return GM_BROKER_LACKS_PROFILE;
-    if (gm_broker_memory_needed(slot, request->host_memory_bytes, job, kind) >
+    if (gm_task_memory_needed(&job->sizes.memory[kind], request->host_memory_bytes) >
         request->memory_bytes)
         return GM_BROKER_LACKS_MEMORY;
-    if (!gm_broker_knows(slot, &request->operations, job, kind))
+    if (!gm_broker_knows(&request->operations, job, kind))
         return GM_BROKER_LACKS_OPERATION;
     const bool on_data = kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE;
     if (on_data && !gm_broker_disk_holds(request->disk_bytes, job->sizes.data_bytes))
@@ -151,9 +109,8 @@ static void lack_reason_write(const struct gm_broker *broker,
 {
     static const char *const begin = "no ready task fits this worker; the others";
     const size_t size = GM_WIRE_TEXT_MAX;
-    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
-    const uint64_t needed_bytes = gm_broker_memory_needed(
-        peer == NULL ? NULL : &peer->slots[request->slot], request->host_memory_bytes, job, kind);
+    const uint64_t needed_bytes =
+        gm_task_memory_needed(&job->sizes.memory[kind], request->host_memory_bytes);
     char hint[GM_BROKER_MEMORY_HINT_SIZE];
     struct gm_broker_waits waits = {0};
     switch (gm_broker_lacks(broker, job, kind, request)) {
@@ -219,8 +176,7 @@ static void segment_misfit_reason(const struct gm_broker *broker,
     roomy.memory_bytes = UINT64_MAX;
     if (request->segment_bytes == 0)
         snprintf(out, size,
-                 "%s, and this worker offers none (an older gradmill, --no-segments, or no host "
-                 "memory to spare)",
+                 "%s, and this worker offers none (--no-segments, or no host memory to spare)",
                  begin);
     else if (request->segment_bytes < held_bytes)
         snprintf(out, size,
@@ -235,7 +191,7 @@ static void segment_misfit_reason(const struct gm_broker *broker,
              gm_broker_lacks(broker, job, GM_TASK_GRADIENT, &roomy) != GM_BROKER_LACKS_LINE)
         lack_reason_write(broker, &roomy, job, GM_TASK_GRADIENT, out);
     else
-        snprintf(out, size, "%s, which need a faster device or a newer gradmill here", begin);
+        snprintf(out, size, "%s, which need a faster device", begin);
 }
 
 /* If several tasks do not fit, the text explains the one that needs the least memory. */

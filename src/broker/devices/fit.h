@@ -14,7 +14,7 @@ enum gm_broker_lack {
     GM_BROKER_LACKS_NOTHING,
     GM_BROKER_LACKS_PROFILE,   /* The device does not offer the numeric profile. */
     GM_BROKER_LACKS_MEMORY,    /* The device has too little memory. */
-    GM_BROKER_LACKS_OPERATION, /* The worker's release is too old. */
+    GM_BROKER_LACKS_OPERATION, /* The worker lacks an operation. */
     GM_BROKER_LACKS_LINE,      /* Uploading the result would take longer than computing it. */
     GM_BROKER_LACKS_LUCK,      /* The slot backs off after a failure or a stall. */
     GM_BROKER_LACKS_ADMISSION, /* The job is restricted to other workers. */
@@ -29,25 +29,18 @@ static inline bool gm_broker_disk_holds(uint64_t disk_bytes, uint64_t data_bytes
 {
     return disk_bytes == 0 || disk_bytes >= data_bytes;
 }
-/* Returns the bytes of device memory that a task of this kind needs, given `host_bytes` of host
-   memory for offloading. `slot` is NULL if it is unknown. */
-uint64_t gm_broker_memory_needed(const struct gm_broker_slot *slot, uint64_t host_bytes,
-                                 const struct gm_broker_job *job, enum gm_task_kind kind);
 enum { GM_BROKER_MEMORY_HINT_SIZE = 128 };
 /* Writes and returns a clause that says how less than `needed_bytes` would do, or else "". */
 const char *gm_broker_memory_hint(const struct gm_task_memory *memory, uint64_t needed_bytes,
                                   char out[static GM_BROKER_MEMORY_HINT_SIZE]);
-/* Whether the slot's release has the operations and features that tasks of this kind need, and can
-   be relied on to compute their profile correctly. */
-bool gm_broker_knows(const struct gm_broker_slot *slot, const struct gm_op_set *operations,
-                     const struct gm_broker_job *job, enum gm_task_kind kind);
+/* Whether these operations include all that the job's tasks of this kind need. */
+bool gm_broker_knows(const struct gm_op_set *operations, const struct gm_broker_job *job,
+                     enum gm_task_kind kind);
 /* Whether the slot has said HELLO since the broker loaded its state. */
 bool gm_broker_greeted(const struct gm_broker *broker, const struct gm_key_public *key,
                        uint32_t slot);
-/* Whether some job's tasks are withheld from an older worker until it says HELLO again. */
-bool gm_broker_needs_hello(const struct gm_broker *broker, const struct gm_broker_parked *request);
-/* Whether the worker holds the job's frozen weights, or the job has none. An older worker does not
-   say so, and is taken to hold those that it was given last. */
+/* Whether the worker holds the job's frozen weights, or the job has none. Those that it was given
+ * last count as held. */
 bool gm_broker_has_model(const struct gm_broker_peer *peer, const struct gm_broker_job *job);
 /* Records that the worker gets the job's frozen weights, if a task of this kind uses them. */
 void gm_broker_cached_model_record(struct gm_broker_peer *peer, const struct gm_broker_job *job,

@@ -2,7 +2,7 @@
 
    A machine is a worker process. It sends PRESENCE for as long as it runs, whether or not it wants
    work, and names the devices that may not compute. Only a lease makes a device count as computing.
-   Older workers send no PRESENCE, so their devices are here while they ask for work or hold some.
+   Until the first PRESENCE, devices are here while they ask for work or hold some.
 
    Scheduling does not read these states, so a false report gains a key nothing. */
 #ifndef GM_BROKER_DEVICES_MACHINES_H

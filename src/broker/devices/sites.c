@@ -251,7 +251,7 @@ void gm_broker_sites_missed(const struct gm_broker_job *job, char out[static GM_
     }
 }
 
-/* ---- older releases ---- */
+/* ---- sites that are left out ---- */
 
 /* Returns the position in the job, counted from 1, of the slot's first dataset that the job uses,
    or 0 if there is none. */
@@ -291,43 +291,21 @@ static void dataset_label_write(const struct gm_broker_job *job, const struct gm
     (void)snprintf(out, GM_CARD_TEXT_SIZE, "number %zu", number);
 }
 
-static bool supports_secagg_v2(const struct gm_broker_peer *peer)
-{
-    return peer != NULL && (peer->features & GM_FEATURE_SECAGG_V2) != 0;
-}
-
-static bool trusted_lack_secagg_v2(const struct gm_broker *broker)
-{
-    bool any = false;
-    for (size_t i = 0; i < broker->peer_count; i++) {
-        if (broker->peers[i]->house && supports_secagg_v2(broker->peers[i]))
-            return false;
-        any = any || broker->peers[i]->house;
-    }
-    return any;
-}
-
 bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_broker_job *job,
                               char out[static GM_WIRE_TEXT_MAX])
 {
-    static const char lacks[] = "needs a newer gradmill for version 2 of secure aggregation";
     if (!job->loaded || job->recipe.site_count == 0)
         return false;
-    const bool v2 = job->recipe.sum_version == GM_SECAGG_V2;
-    if (v2 && trusted_lack_secagg_v2(broker)) {
-        (void)snprintf(out, GM_WIRE_TEXT_MAX, "waits for the trusted worker, which %s", lacks);
-        return true;
-    }
     for (size_t i = 0; i < broker->parked_count; i++) {
         const struct gm_broker_parked *request = &broker->parked[i];
         const size_t number = dataset_number(job, request);
         const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
-        const bool admitted = gm_broker_job_admits(broker, job, &request->key);
-        if (number > 0 && (!admitted || (v2 && !supports_secagg_v2(peer)))) {
+        if (number > 0 && !gm_broker_job_admits(broker, job, &request->key)) {
             char label[GM_CARD_TEXT_SIZE];
             dataset_label_write(job, peer, number, label);
-            (void)snprintf(out, GM_WIRE_TEXT_MAX, "dataset %.40s is left out: its worker %s", label,
-                           admitted ? lacks : "is not among the job's --workers");
+            (void)snprintf(out, GM_WIRE_TEXT_MAX,
+                           "dataset %.40s is left out: its worker is not among the job's --workers",
+                           label);
             return true;
         }
     }

@@ -38,21 +38,14 @@ static enum gm_status data_check(const struct gm_broker *broker, const struct gm
     return GM_OK;
 }
 
-/* The operations and features that a worker must know to run the program. */
+/* The operations and profiles that a worker must know to run the program. */
 static enum gm_status needs_add(void *ctx, enum gm_task_kind kind, const struct gm_program *program,
                                 struct gm_error *err)
 {
     struct gm_broker_job *job = ctx;
     (void)err;
     gm_op_set_add_program(&job->needs.operations[kind], program);
-    job->needs.features[kind] |= gm_fit_features(program);
     job->needs.profiles[kind] |= 1u << program->profile;
-    if (gm_graph_profile(&job->recipe, kind) == GM_PROFILE_PRIVATE)
-        job->needs.features[kind] |=
-            GM_FEATURE_PRIVATE |
-            (job->recipe.local.count > 0 || job->recipe.texts ? GM_FEATURE_SITES : 0) |
-            (job->recipe.keys != NULL ? GM_FEATURE_SECAGG : 0) |
-            (job->recipe.sum_version == GM_SECAGG_V2 ? GM_FEATURE_SECAGG_V2 : 0);
     return GM_OK;
 }
 
@@ -78,7 +71,7 @@ static enum gm_status survey(const struct gm_broker *broker, struct gm_broker_jo
         job->surveyed = true;
     }
     const struct gm_recipe owing =
-        gm_audit_recipe_owing(&job->recipe, gm_broker_owed_ppm(broker, job, false));
+        gm_audit_recipe_owing(&job->recipe, gm_broker_owed_ppm(broker, job));
     job->whole_flops = gm_cost_job_flops(&owing, &job->programs);
     return GM_OK;
 }
@@ -106,7 +99,6 @@ static enum gm_status memory_lower(const struct gm_broker *broker, struct gm_bro
 }
 
 /* Of outputs whose roots, beside an attestation, any worker can name in one message. */
-enum { SHORT_ROOTS_MAX = (GM_WIRE_CONTROL_BYTES_MAX - GM_TOKEN_BYTES_MAX - 256) / GM_ROOT_BYTES };
 
 static enum gm_status task_fit(struct gm_broker_job *job, const struct gm_recipe *recipe,
                                struct gm_task_id id, struct gm_error *err)
@@ -135,8 +127,6 @@ static enum gm_status task_fit(struct gm_broker_job *job, const struct gm_recipe
     else
         (void)gm_error_set(err, status, "%s: a task with %u tensors does not fit a message",
                            gm_task_kind_name(id.kind), tensor_count);
-    if (bytes.size_bytes > GM_TASK_SHORT_MAX || program->output_count > SHORT_ROOTS_MAX)
-        job->needs.features[id.kind] |= GM_FEATURE_LONG;
     gm_task_fini(&task);
     gm_buf_fini(&bytes);
     return status;
@@ -216,7 +206,6 @@ static enum gm_status job_prepare(struct gm_broker_job *job, struct gm_error *er
     job->segments.inner = gm_diloco_inner(&job->recipe);
     GM_TRY(tasks_fit(job, err));
     job->whole_flops = gm_cost_job_flops(&job->recipe, &job->programs);
-    job->needs.features[GM_TASK_GRADIENT] |= gm_broker_unit(job)->features;
     GM_TRY(gm_job_sizes_make(&job->recipe, &job->programs, &job->sizes, err));
     return gm_job_programs_visit(&job->programs, needs_add, job, err);
 }

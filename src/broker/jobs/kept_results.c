@@ -89,8 +89,6 @@ enum gm_status gm_broker_job_audit_ask(struct gm_broker *broker,
     const struct gm_broker_job *job = gm_broker_job_seen(broker, ask->job);
     if (job == NULL)
         return gm_broker_no_job(broker);
-    if (gm_broker_recheck_hidden(broker, job, gm_broker_job_head(job)))
-        return gm_broker_recheck_refuse(broker);
     struct gm_message reply = {.type = GM_MESSAGE_JOB_AUDIT};
     reply.job_audit = (struct gm_msg_job_audit){
         .results = job->tally.results,

@@ -25,7 +25,6 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "job/move.h"
-#include "message/reasons.h"
 
 /* ---- starting a recheck ---- */
 
@@ -195,21 +194,6 @@ enum gm_status gm_broker_recheck_settle(struct gm_broker *broker, struct gm_brok
 }
 
 /* ---- weights that must not pass as clean ---- */
-
-bool gm_broker_recheck_hidden(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              uint32_t step)
-{
-    return (broker->event->features & GM_FEATURE_RECHECK) == 0 &&
-           gm_broker_state_doubtful(job, step);
-}
-
-enum gm_status gm_broker_recheck_refuse(struct gm_broker *broker)
-{
-    return gm_broker_refuse(broker, GM_UNTRUSTED,
-                            "the weights are doubtful: they depend on unverified results of a key "
-                            "that cheated; a newer gradmill can recheck the job, or move it from "
-                            "a clean checkpoint");
-}
 
 bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_move *move)
 {
@@ -396,7 +380,7 @@ enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
     const bool wrong = stale < head && gm_profile_is_exact(job->recipe.profile);
     if (stale < head)
         (void)snprintf(why, sizeof why, "a recheck gave other weights by %s %u%s",
-                       gm_broker_unit(job)->word, stale, wrong ? GM_JOB_WRONG_TEXT : "");
+                       gm_broker_unit(job)->word, stale, wrong ? ", so these are wrong" : "");
     else
         (void)snprintf(why, sizeof why,
                        "%u %s%s used unverified results of a key that cheated or was contradicted",

@@ -30,11 +30,6 @@ enum gm_status gm_broker_recheck_settle(struct gm_broker *broker,
    declines it. */
 enum gm_status gm_broker_recheck_ask(struct gm_broker *broker,
                                      const struct gm_msg_budget *ask) GM_MUST_USE;
-/* Whether the state after `step` steps is doubtful, and the sender's release is too old to be told
-   so. Its request is then answered with gm_broker_recheck_refuse. */
-bool gm_broker_recheck_hidden(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              uint32_t step);
-enum gm_status gm_broker_recheck_refuse(struct gm_broker *broker) GM_MUST_USE;
 /* Whether the state that the sender submits to continue from is a doubtful state of one of its own
    jobs. */
 struct gm_move;

@@ -19,7 +19,6 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "job/evaluation.h"
-#include "message/reasons.h"
 
 enum { BANNED_SHOWN_MAX = 256 };
 
@@ -51,11 +50,8 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
     const uint64_t reasons = gm_broker_job_text(broker, job, now, text);
     struct gm_message reply = {.type = GM_MESSAGE_JOB_INFO};
     const struct gm_assurance known = gm_broker_assurance(broker, job);
-    /* An older client would wait for it without end. */
-    const bool ended = (reasons & gm_reason_bit(GM_REASON_NAN_CLAIMED)) != 0 &&
-                       (broker->event->features & GM_FEATURE_TWINS) == 0;
     reply.job_info = (struct gm_msg_job_info){
-        .state = ended ? GM_JOB_DIVERGED : gm_broker_job_shown_state(job),
+        .state = gm_broker_job_shown_state(job),
         .step = gm_broker_job_progress(job),
         .step_count = job->loaded ? job->recipe.step_count : 0,
         .loss_first = job->losses.first,
@@ -133,25 +129,6 @@ enum gm_status gm_broker_job_list(struct gm_broker *broker)
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
-/* An older client asks in the same way for weights and for a state to move, but only for the latter
-   does it download the optimizer's tensors. If one is not found, it asks for an earlier state by
-   its step, and can then be told why. */
-static enum gm_status roots_withhold(struct gm_broker *broker, const struct gm_broker_job *job,
-                                     struct gm_bytes *roots)
-{
-    /* The last tensor of a job that judges its sites is fetched with the weights. */
-    if (!job->loaded ||
-        job->recipe.param_count + (job->recipe.judges ? 1 : 0) >= roots->size_bytes / GM_HASH_SIZE)
-        return GM_OK;
-    uint8_t *copy = gm_broker_out_room(broker->out, roots->size_bytes);
-    if (copy == NULL)
-        return GM_NO_MEMORY;
-    memcpy(copy, roots->data, roots->size_bytes);
-    memset(copy + (size_t)job->recipe.param_count * GM_HASH_SIZE, 0, GM_HASH_SIZE);
-    roots->data = copy;
-    return GM_OK;
-}
-
 static enum gm_status state_refuse(struct gm_broker *broker, const struct gm_broker_job *job)
 {
     char steps[GM_WIRE_TEXT_MAX / 2] = "";
@@ -171,18 +148,6 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     const struct gm_broker_job *job = gm_broker_job_seen(broker, ask->job);
     if (job == NULL)
         return gm_broker_no_job(broker);
-    if ((gm_broker_unit(job)->features & ~broker->event->features) != 0)
-        return gm_broker_refuse(
-            broker, GM_UNSUPPORTED,
-            job->recipe.fed
-                ? "the job is fed, and your gradmill is too old to read its weights: update it"
-                : "the job uses DiLoCo, and your gradmill is too old to read its "
-                  "weights: update it");
-    if (gm_recipe_needs_version_3(&job->recipe) &&
-        (broker->event->features & GM_FEATURE_VERSION_3) == 0)
-        return gm_broker_refuse(
-            broker, GM_UNSUPPORTED,
-            "the job is of version 3, and your gradmill is too old to read its weights: update it");
     uint64_t step = ask->step == UINT64_MAX ? gm_broker_job_head(job) : ask->step;
     if (ask->step == GM_STATE_BEST && (step = gm_broker_checkpoints_best(job, UINT32_MAX)) == 0)
         return gm_broker_refuse(broker, GM_NOT_FOUND,
@@ -190,10 +155,6 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     const struct gm_broker_task *behind = gm_broker_job_behind(job);
     if (ask->step == UINT64_MAX && behind != NULL && behind->state < GM_BROKER_COMMITTED)
         step = behind->id.step; /* the rest of the newest state has to be computed again */
-    const bool hidden =
-        step <= gm_broker_job_head(job) && gm_broker_recheck_hidden(broker, job, (uint32_t)step);
-    if (hidden && ask->step != UINT64_MAX)
-        return gm_broker_recheck_refuse(broker);
     const struct gm_broker_kept *kept =
         step > UINT32_MAX ? NULL : gm_broker_kept_find(job, (uint32_t)step);
     if (kept == NULL)
@@ -204,8 +165,6 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     memcpy(reply.state_info.manifest, job->base.manifest.bytes, GM_ROOT_BYTES);
     struct gm_bytes roots = {(const uint8_t *)kept->roots, kept->root_count * sizeof *kept->roots};
     GM_TRY(gm_broker_out_copy(broker->out, roots, &reply.state_info.roots));
-    if (hidden)
-        GM_TRY(roots_withhold(broker, job, &reply.state_info.roots));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 

@@ -77,7 +77,6 @@ enum gm_status gm_broker_offer_ask(struct gm_broker *broker, const struct gm_msg
     offer->profiles = said.figures.profiles;
     offer->native = said.figures.native;
     offer->memory_bytes = said.figures.memory_bytes;
-    offer->recomputes = said.figures.recomputes;
     offer->host_memory_bytes = said.figures.host_memory_bytes;
     offer->flops_per_s = said.figures.flops_claimed;
     offer->lora_step_us = said.lora_step_us;

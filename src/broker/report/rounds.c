@@ -123,14 +123,12 @@ static const struct gm_broker_task *trusted_task(const struct gm_broker_job *job
 /* ---- the workers ---- */
 
 struct devices {
-    unsigned all, old, unwilling, resting;
+    unsigned all, unwilling, resting;
 };
 
 static struct devices device_counts_of(const struct gm_broker *broker,
                                        const struct gm_broker_job *job, uint64_t mono_ms)
 {
-    const uint64_t features =
-        (gm_broker_is_diloco(job) ? GM_FEATURE_DILOCO : 0) | gm_fit_recipe_features(&job->recipe);
     struct devices devices = {.all = 0};
     for (size_t i = 0; i < broker->peer_count; i++) {
         for (uint32_t number = 0; number < GM_SLOTS_MAX; number++) {
@@ -138,23 +136,13 @@ static struct devices device_counts_of(const struct gm_broker *broker,
             if (!gm_broker_device_is_offered(broker, broker->peers[i], number, mono_ms) ||
                 !slot->asked)
                 continue;
-            const bool old = (features & ~slot->features) != 0;
             devices.all++;
-            devices.old += old;
-            devices.unwilling += !old && slot->segment_bytes == 0;
+            devices.unwilling += slot->segment_bytes == 0;
             devices.resting +=
-                !old && slot->segment_bytes != 0 && gm_broker_slot_backs_off(slot, job, mono_ms);
+                slot->segment_bytes != 0 && gm_broker_slot_backs_off(slot, job, mono_ms);
         }
     }
     return devices;
-}
-
-static void outdated_devices_append(struct devices devices, char out[static GM_WIRE_TEXT_MAX])
-{
-    if (devices.old > 0)
-        gm_text_append(out, GM_WIRE_TEXT_MAX,
-                       "; %u connected device%s a gradmill that is too old for this job",
-                       devices.old, devices.old == 1 ? " has" : "s have");
 }
 
 static unsigned long long mib(uint64_t bytes)
@@ -166,7 +154,7 @@ void gm_broker_device_needs_append(const struct gm_broker *broker, const struct 
                                    uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
     const struct devices devices = device_counts_of(broker, job, mono_ms);
-    const unsigned others = devices.all - devices.old - devices.unwilling - devices.resting;
+    const unsigned others = devices.all - devices.unwilling - devices.resting;
     const uint64_t device_bytes = gm_fit_device_bytes(&job->sizes),
                    held_bytes =
                        gm_fit_segment_host_bytes(job->sizes.state_bytes, job->sizes.weights_bytes);
@@ -176,7 +164,6 @@ void gm_broker_device_needs_append(const struct gm_broker *broker, const struct 
                    "--memory %lluMiB on a CPU",
                    mib(device_bytes), mib(held_bytes),
                    mib(shared_bytes > device_bytes ? shared_bytes : device_bytes));
-    outdated_devices_append(devices, out);
     if (devices.unwilling > 0)
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u connected device%s no segments",
                        devices.unwilling, devices.unwilling == 1 ? " offers" : "s offer");
@@ -233,8 +220,6 @@ bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u evaluation%s to come", round.evaluations,
                        gm_text_s(round.evaluations));
     replay_counts_append(broker, job, out);
-    if (wants && !no_device)
-        outdated_devices_append(device_counts_of(broker, job, mono_ms), out);
     if (wants && job->failure[0] != '\0')
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; last failure: %.200s", job->failure);
     return no_device;

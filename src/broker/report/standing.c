@@ -25,7 +25,6 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "job/best.h"
-#include "message/reasons.h"
 
 /* How many workers of the key are there: each has a first slot of its own. */
 static uint64_t peer_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
@@ -119,12 +118,12 @@ static void slot_offers(const struct gm_broker_slot *slot, const struct gm_broke
 {
     for (enum gm_task_kind kind = GM_TASK_INIT; kind <= GM_TASK_EVALUATE; kind++) {
         const enum gm_profile profile = gm_graph_profile(&job->recipe, kind);
-        const struct room room = {gm_broker_memory_needed(slot, slot->host_memory_bytes, job, kind),
-                                  slot->memory_bytes};
+        const struct room room = {
+            gm_task_memory_needed(&job->sizes.memory[kind], slot->host_memory_bytes),
+            slot->memory_bytes};
         struct room *best = &out->rooms[house][kind];
         /* A worker names its operations only when it asks for a lease. */
-        out->known[house][kind] |=
-            !slot->asked || gm_broker_knows(slot, &slot->operations, job, kind);
+        out->known[house][kind] |= !slot->asked || gm_broker_knows(&slot->operations, job, kind);
         if (profile != GM_PROFILE_PRIVATE &&
             (slot->profiles >> gm_profile_offer(profile) & 1) != 0 &&
             (best->needed_bytes == 0 || lacking_bytes(room) < lacking_bytes(*best)))
@@ -340,18 +339,17 @@ static uint64_t standing_text(const struct gm_broker *broker, const struct gm_br
     if (stop != GM_REASON_NONE || gm_broker_sites_left_out(broker, job, out))
         return waits | gm_reason_bit(stop);
     if (gm_broker_claim_pauses(broker, job, mono_ms)) {
-        snprintf(out, GM_WIRE_TEXT_MAX,
-                 GM_JOB_PAUSED_TEXT
-                 "a worker says that %s %u gives NaN or infinity, and no worker is connected "
-                 "that could confirm it; the job resumes when another worker connects, and "
-                 "gradmill cancel ends it",
-                 gm_broker_unit(job)->word, job->step + gm_broker_unit(job)->first_number);
+        snprintf(
+            out, GM_WIRE_TEXT_MAX,
+            "paused: a worker says that %s %u gives NaN or infinity, and no worker is connected "
+            "that could confirm it; the job resumes when another worker connects, and "
+            "gradmill cancel ends it",
+            gm_broker_unit(job)->word, job->step + gm_broker_unit(job)->first_number);
         return waits | gm_reason_bit(GM_REASON_NAN_CLAIMED);
     }
     if (gm_broker_feed_awaited(job) && gm_broker_segment_tip(job) == NULL) {
         snprintf(out, GM_WIRE_TEXT_MAX,
-                 GM_JOB_WAITS_TEXT
-                 " the feed of step %u; the submit that began the job goes on with it "
+                 "waits for the feed of step %u; the submit that began the job goes on with it "
                  "when it is run again",
                  job->step + 1);
         return waits;
@@ -361,20 +359,8 @@ static uint64_t standing_text(const struct gm_broker *broker, const struct gm_br
         halt_append(broker, job, mono_ms, out);
         return gm_broker_second_append(broker, job, out) || lacks_workers ? waits : 0;
     }
-    snprintf(out, GM_WIRE_TEXT_MAX, GM_JOB_PAUSED_TEXT "%.400s", broker->paused);
+    snprintf(out, GM_WIRE_TEXT_MAX, "paused: %.400s", broker->paused);
     return waits;
-}
-
-/* Workers that cannot be asked for tiles of their outputs. */
-static bool older_heard(const struct gm_broker *broker, uint64_t mono_ms)
-{
-    for (size_t i = 0; i < broker->peer_count; i++) {
-        const struct gm_broker_peer *peer = broker->peers[i];
-        if (!peer->house && (peer->features & GM_FEATURE_OUTPUTS) == 0 &&
-            peer_heard(broker, peer, mono_ms) > 0)
-            return true;
-    }
-    return false;
 }
 
 void gm_broker_shortfall_text(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
@@ -495,9 +481,6 @@ uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_brok
         more = "; private/1: gradients unchecked";
     else if (job->loaded && !gm_profile_is_exact(job->recipe.profile))
         more = "; fast/1: gradients unchecked";
-    else if (job->state == GM_JOB_RUNNING && gm_broker_may_use_shards(job) &&
-             older_heard(broker, mono_ms))
-        more = "; at least half the results of older workers are replayed";
     const size_t room = GM_WIRE_TEXT_MAX - strlen(more) - 1;
     size_t length = strlen(out);
     length = length < room ? length : room;

@@ -50,7 +50,6 @@ static void row_write(const struct gm_broker *broker, const struct gm_msg_supply
     const uint64_t columns[GM_SUPPLY_COLUMNS] = {
         [GM_SUPPLY_OWNER] = owner,
         [GM_SUPPLY_TRUSTED] = peer->house,
-        [GM_SUPPLY_FEATURES] = slot->features,
         [GM_SUPPLY_PROFILES] = slot->profiles | (UINT64_C(1) + slot->native)
                                                     << GM_SUPPLY_NATIVE_SHIFT,
         [GM_SUPPLY_MEMORY_BYTES] = slot->memory_bytes,

@@ -167,7 +167,7 @@ void gm_broker_worker_versions(const struct gm_broker *broker, const struct gm_b
     out[0] = '\0';
     for (uint32_t i = 0; peer != NULL && i < GM_SLOTS_MAX; i++) {
         const struct gm_broker_slot *slot = &peer->slots[i];
-        const char *version = (slot->features & GM_FEATURE_FLEET) != 0 ? slot->version : "older";
+        const char *version = slot->version;
         const size_t length = strlen(out);
         if (slot->there &&
             gm_broker_device_state(broker, peer, i, mono_ms).activity != GM_ACTIVITY_GONE &&

@@ -68,14 +68,10 @@ static enum gm_status idle_reply(struct gm_broker *broker, const struct gm_broke
                                  uint64_t retry_ms)
 {
     char text[GM_WIRE_TEXT_MAX];
-    /* A worker says HELLO wherever it is sent, even to its current partition. A market without
-       partitions answers for any. */
-    const uint32_t here = broker->config.partition > 0 ? broker->config.partition : 1;
     gm_broker_idle_text(broker, request, text);
     struct gm_message reply = {.type = GM_MESSAGE_LEASE_NONE};
     reply.lease_none = (struct gm_msg_lease_none){
         .retry_ms = retry_ms,
-        .partition = gm_broker_needs_hello(broker, request) ? here : 0,
         .hello = !gm_broker_greeted(broker, &request->key, request->slot),
         .void_ms = void_ms(broker, request)};
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(text), &reply.lease_none.reason));
@@ -119,14 +115,6 @@ static enum gm_status park(struct gm_broker *broker, const struct gm_broker_park
     broker->parked[broker->parked_count] = waiting;
     broker->parked[broker->parked_count++].serial = broker->parked_serial++;
     return GM_OK;
-}
-
-struct gm_op_set gm_broker_operations(const struct gm_msg_lease_ask *ask)
-{
-    static const struct gm_op_set none;
-    struct gm_op_set said;
-    memcpy(said.bytes, ask->operations, GM_OPERATIONS_BYTES);
-    return gm_op_set_holds(&none, &said) ? gm_op_set_first : said;
 }
 
 /* A task or a segment: the job of the other one is NULL. */
@@ -190,7 +178,6 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         .since_mono_ms = event->now.mono_ms,
         .profiles = ask->profiles,
         .lease = gm_broker_lease_id(&event->peer, (uint32_t)ask->slot, ask->request),
-        .operations = gm_broker_operations(ask),
         .memory_bytes = ask->memory_bytes,
         .host_memory_bytes = ask->host_memory_bytes,
         .segment_bytes = ask->segment_bytes,
@@ -201,6 +188,7 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         .has_hub = ask->has_hub != 0,
         .site_count = (uint32_t)(ask->sites.size_bytes / GM_ROOT_BYTES),
     };
+    memcpy(request.operations.bytes, ask->operations, GM_OPERATIONS_BYTES);
     if (ask->sites.size_bytes > 0)
         memcpy(request.sites, ask->sites.data, ask->sites.size_bytes);
     const struct gm_broker_lease *lease = gm_broker_lease_granted(broker, &request);

@@ -4,9 +4,6 @@
 
 #include "broker/state/state.h"
 
-/* Returns the tensor operations that the slot supports: those in its request, or else those of the
-   first release. */
-struct gm_op_set gm_broker_operations(const struct gm_msg_lease_ask *ask);
 /* Handles a LEASE_ASK request. The slot gets its existing lease again, gets a new one, waits, or is
    told that there is none. */
 enum gm_status gm_broker_lease_ask(struct gm_broker *broker,

@@ -19,7 +19,6 @@
 #include "broker/state/segment/feeds.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
-#include "message/reasons.h"
 
 enum {
     REREAD_MS = 60000, /* A damaged recipe or program is decoded again after this time. */
@@ -102,17 +101,16 @@ void gm_broker_missing_text(const struct gm_broker *broker, const struct gm_brok
                             char out[static GM_WIRE_TEXT_MAX])
 {
     if (job->state != GM_JOB_RUNNING) {
-        (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                       "%.80s; " GM_JOB_MISSING_TEXT
-                       " %.220s: ask its operator to put the blobs back",
-                       job->text, job->failure);
+        (void)snprintf(
+            out, GM_WIRE_TEXT_MAX,
+            "%.80s; the broker is missing %.220s: ask its operator to put the blobs back",
+            job->text, job->failure);
         return;
     }
     const struct gm_broker_kept *kept = fallback_checkpoint_find(broker, job);
     (void)snprintf(
         out, GM_WIRE_TEXT_MAX,
-        GM_JOB_PAUSED_TEXT GM_JOB_MISSING_TEXT
-        " %.220s. The job goes on by itself once the operator has "
+        "paused: the broker is missing %.220s. The job goes on by itself once the operator has "
         "put the blobs back. Or run the same submit again: it continues this job from step %u%s, "
         "and you do not pay twice",
         job->failure, kept != NULL ? kept->step : 0,
@@ -210,8 +208,7 @@ static enum gm_status pause_log(struct gm_broker *broker, const struct gm_broker
     char hex[(2 * GM_ID_BYTES) + 1];
     gm_hex_encode(hex, job->id.bytes, GM_ID_BYTES);
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
-                              "job %s is paused: " GM_JOB_MISSING_TEXT " %.220s", hex,
-                              job->failure);
+                              "job %s is paused: the broker is missing %.220s", hex, job->failure);
 }
 
 /* Ends a lease without blaming its worker, which could not get its inputs or answer a challenge

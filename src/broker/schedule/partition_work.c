@@ -112,8 +112,7 @@ uint32_t gm_broker_partition_with_work(struct gm_broker *broker,
 {
     const uint64_t now_ms = broker->event->now.mono_ms;
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
-    if (peer == NULL || (peer->features & GM_FEATURE_PARTITIONS) == 0 ||
-        now_ms < request->since_mono_ms + IDLE_MS)
+    if (peer == NULL || now_ms < request->since_mono_ms + IDLE_MS)
         return 0;
     for (uint32_t number = 1; number <= broker->config.partition_count; number++) {
         struct gm_broker_partition *partition = &broker->partitions.at[number - 1];

@@ -13,7 +13,6 @@
 #include "broker/state/members.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
-#include "message/reasons.h"
 
 enum {
     /* All keys with less than the deposit together get one eighth of the broker's places for
@@ -222,7 +221,7 @@ bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broke
         anonymous += halved && uses_anonymous_share(broker, job->buyer);
     }
     const uint64_t most = own >= quota.jobs ? quota.jobs : pool_jobs_max(config);
-    (void)snprintf(limit, sizeof limit, "%llu" GM_WIRE_JOB_QUOTA "%s", (unsigned long long)most,
+    (void)snprintf(limit, sizeof limit, "%llu running job%s", (unsigned long long)most,
                    gm_text_s(most));
     if (own >= quota.jobs)
         return key_excess_set(broker, GM_REFUSED, limit, quota.jobs < config->quotas.jobs, out);

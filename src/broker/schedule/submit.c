@@ -208,11 +208,10 @@ static enum gm_status job_start(struct gm_broker *broker, struct gm_broker_job *
 static struct gm_broker_budget budget_begin(const struct gm_broker *broker,
                                             const struct gm_msg_submit *submit)
 {
-    const bool says = (broker->event->features & GM_FEATURE_CREDITS) != 0;
     return (struct gm_broker_budget){
         .priced = gm_broker_price(broker) != 0 || submit->budget_nano != 0,
         .price_max = submit->price_max,
-        .redo_ppm = says ? submit->redo_ppm : GM_REDO_PPM,
+        .redo_ppm = submit->redo_ppm,
     };
 }
 
@@ -430,7 +429,10 @@ enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_su
         return gm_broker_out_reply(broker->out, handle, &done);
     }
     if (gm_broker_recheck_knows(broker, &move))
-        return gm_broker_recheck_refuse(broker);
+        return gm_broker_refuse(
+            broker, GM_UNTRUSTED,
+            "the weights are doubtful: they depend on unverified results of a key that cheated; "
+            "recheck the job, or move it from a clean checkpoint");
     bool brought;
     GM_TRY(recipe_look(broker, &move.recipe, &brought));
     if (!brought)

@@ -406,13 +406,11 @@ static enum gm_status final_attestation_check(const struct gm_broker *broker,
 
 /* Whether a twin (a simultaneous second run) that its own worker ends early may earn its pay by
    uploading the state that it has reached. */
-static bool may_upload_partial_state(const struct gm_broker *broker,
-                                     const struct gm_broker_job *job,
+static bool may_upload_partial_state(const struct gm_broker_job *job,
                                      const struct gm_broker_segment *run)
 {
     return gm_broker_is_parallel_replay(job, run) && job->recipe.replicate_ppm == GM_PPM &&
-           !run->finish && !run->diverged && gm_broker_segment_done(run) < run->plan.count &&
-           (broker->event->features & GM_FEATURE_EVIDENCE) != 0;
+           !run->finish && !run->diverged && gm_broker_segment_done(run) < run->plan.count;
 }
 
 /* Notes that a trusted worker is paid for an incomplete replay, so that its next one is free. This
@@ -452,7 +450,7 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     segment->sent_bytes = 0;
     partial_replay_mark_paid(broker, segment);
     segment->hands_over =
-        may_upload_partial_state(broker, job, segment) &&
+        may_upload_partial_state(job, segment) &&
         attest->roots.size_bytes == (size_t)job->recipe.state_count * GM_ROOT_BYTES;
     if (gm_broker_segment_uploads(job, segment) != NULL) {
         GM_TRY(gm_broker_text_set(&segment->roots, attest->roots));

@@ -291,22 +291,6 @@ bool gm_broker_rerun_should_end(const struct gm_broker *broker, const struct gm_
     return broker->event->now.mono_ms - rerun->waits_mono_ms >= patience_ms;
 }
 
-/* Handles a rerun that stopped at a NaN instead of tracing it. Its side loses, unless it is an
-   established challenger on an earlier release, which cannot trace a NaN. */
-static enum gm_status untraced_nan_settle(struct gm_broker *broker, struct gm_broker_job *job,
-                                          struct gm_broker_segment *dispute,
-                                          const struct gm_broker_segment *rerun)
-{
-    const struct gm_broker_lease *lease = rerun->lease;
-    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
-    const bool older = peer == NULL || (peer->features & GM_FEATURE_TWINS) == 0;
-    if (older && rerun->side == GM_BROKER_CHALLENGER && dispute->diverged &&
-        gm_broker_segment_end(rerun) == gm_broker_segment_end(dispute) &&
-        gm_broker_is_established(broker, job, &lease->key))
-        return dispute_end_undecided(broker, job, dispute);
-    return rerun_side_forfeit(broker, job, rerun, "its worker did not trace the step in a dispute");
-}
-
 /* Whether an ended rerun is kept. A side's first complete rerun is, because it is paid if the side
    wins. */
 static bool rerun_is_kept(const struct gm_broker_job *job, const struct gm_broker_segment *dispute,
@@ -332,7 +316,8 @@ enum gm_status gm_broker_rerun_settle(struct gm_broker *broker, struct gm_broker
         gm_broker_budget_covers_all(broker, job))
         return gm_broker_segment_pay(broker, job, rerun);
     if (dispute != NULL && rerun->diverged)
-        return untraced_nan_settle(broker, job, dispute, rerun);
+        return rerun_side_forfeit(broker, job, rerun,
+                                  "its worker did not trace the step in a dispute");
     return dispute != NULL && rerun->asked == 0
                ? gm_broker_segment_void_blamed(broker, rerun, "it ended before the disputed step")
                : gm_broker_segment_void(broker, job, rerun, "its part in the dispute is over");

@@ -30,7 +30,6 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     GM_TRY(gm_broker_segment_plan_copy(segment, plan));
     segment->side = offer->side;
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
-    segment->bounded = (peer->slots[request->slot].features & GM_FEATURE_BOUNDED) != 0;
     if (plan->purpose == GM_SEGMENT_DISPUTE)
         segment->answers = offer->other->lease->id;
     else if (plan->purpose == GM_SEGMENT_REPLAY)

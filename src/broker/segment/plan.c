@@ -499,7 +499,7 @@ static bool job_segment_offer(const struct gm_broker *broker, struct gm_broker_j
         !(gm_broker_unit(job)->chained ? train_offer : diloco_offer)(broker, job, request, out))
         return false;
     /* Nobody audits a trusted worker. */
-    out->plan.untraced = request->house && gm_broker_slot_can_run_untraced(broker, request);
+    out->plan.untraced = request->house;
     return true;
 }
 

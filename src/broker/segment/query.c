@@ -103,8 +103,8 @@ static enum gm_status audit_challenges_add(struct gm_broker *broker,
     for (uint32_t i = 0; i < draw.count; i++) {
         const enum gm_task_kind kind = gm_segment_task(&own, step, draw.tasks[i]).kind;
         const bool sum = kind != GM_TASK_GRADIENT && kind != GM_TASK_EVALUATE;
-        struct gm_challenge_token token = gm_audit_challenge(
-            &job->recipe, broker->config.audit_samples, sum, draw.outputs, segment->bounded);
+        struct gm_challenge_token token =
+            gm_audit_challenge(&job->recipe, broker->config.audit_samples, sum, draw.outputs);
         memcpy(token.nonce, nonce, sizeof token.nonce);
         GM_TRY(challenge_add(broker, segment->lease, commit, draw.tasks[i], token, query));
     }
@@ -151,13 +151,12 @@ enum gm_status gm_broker_dispute_query_issue(struct gm_broker *broker, struct gm
     const enum gm_query_kind kind = (enum gm_query_kind)dispute->dispute.phase;
     const struct gm_query_place place = dispute->dispute.place;
     struct gm_query query = {.kind = kind, .place = place};
-    struct gm_challenge_token token = {
-        .kind = GM_CHALLENGE_CHUNK,
-        .samples = 1,
-        .draw = gm_challenge_draw_make(GM_CHALLENGE_BY_OUTPUTS, side->bounded),
-        .node = place.node,
-        .output = place.output,
-        .chunk = place.chunk};
+    struct gm_challenge_token token = {.kind = GM_CHALLENGE_CHUNK,
+                                       .samples = 1,
+                                       .draw = GM_CHALLENGE_NEWEST,
+                                       .node = place.node,
+                                       .output = place.output,
+                                       .chunk = place.chunk};
     struct gm_bytes bytes = gm_broker_text_view(&side->queries->commit);
     struct gm_step_commit commit;
     GM_TRY(gm_step_commit_decode_next(gm_broker_segment_recipe(job),

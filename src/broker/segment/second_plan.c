@@ -16,13 +16,6 @@
 #include "rules/group.h"
 #include "rules/length.h"
 
-bool gm_broker_slot_can_run_untraced(const struct gm_broker *broker,
-                                     const struct gm_broker_parked *request)
-{
-    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
-    return peer != NULL && (peer->slots[request->slot].features & GM_FEATURE_TWINS) != 0;
-}
-
 /* ---- second runs ---- */
 
 /* Whether a trusted worker is fast enough to check the segment. Under DiLoCo it must match the
@@ -148,8 +141,7 @@ bool gm_broker_second_run_offer(const struct gm_broker *broker, struct gm_broker
     out->plan.count = gm_broker_run_possible_end_step(segment) - out->plan.first;
     if (segment->handed_count > 0)
         out->plan.state = (const struct gm_hash *)segment->handed_roots.data;
-    out->plan.untraced = (twin || request->house) && !older && !is_superseded(job, segment) &&
-                         gm_broker_slot_can_run_untraced(broker, request);
+    out->plan.untraced = (twin || request->house) && !older && !is_superseded(job, segment);
     return segment->adopted || out->plan.untraced;
 }
 
@@ -203,6 +195,6 @@ bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job 
     out->plan.count = gm_broker_runs_compare(segment, run).end + 1 - out->plan.first;
     /* A rerun is traced if its side's run was, since the runs may differ only in a trace, and it
        has to give the same hash chain again. */
-    out->plan.untraced = own->plan.untraced && gm_broker_slot_can_run_untraced(broker, request);
+    out->plan.untraced = own->plan.untraced;
     return request->house || out->price >= request->price_min;
 }

@@ -15,9 +15,6 @@ bool gm_broker_second_run_offer(const struct gm_broker *broker, struct gm_broker
 bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job *job,
                            struct gm_broker_segment *run, const struct gm_broker_parked *request,
                            struct gm_broker_segment_offer *out);
-/* Whether the slot's worker can run a segment without recording a trace of its tensors. */
-bool gm_broker_slot_can_run_untraced(const struct gm_broker *broker,
-                                     const struct gm_broker_parked *request);
 
 /* Returns the time after which a second run is told to finish. */
 uint64_t gm_broker_replay_ms_max(const struct gm_broker *broker, const struct gm_broker_job *job,

@@ -128,7 +128,7 @@ static void verification_record(struct gm_broker *broker, struct gm_broker_job *
                         gm_broker_segment_audited_flops(job, segment));
     gm_broker_draw(broker, drawn, sizeof drawn);
     const uint64_t lot = gm_load_u64(drawn) % GM_PPM;
-    const uint32_t owed_ppm = gm_broker_owed_ppm(broker, job, !segment->bounded);
+    const uint32_t owed_ppm = gm_broker_owed_ppm(broker, job);
     /* Only a priced job makes the replay mandatory. An unpriced one has no pay to withhold, and may
        run on a single machine, where waiting for a second worker would stall it. */
     segment->owed |= lot < owed_ppm && job->budget.priced;

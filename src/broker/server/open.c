@@ -355,7 +355,6 @@ enum gm_status gm_broker_runner_new(const struct gm_broker_runner_config *config
     struct gm_server_config server = {
         .key = config->rules.key,
         .address = config->address,
-        .one_port = config->one_port,
         .brokers = config->brokers,
         .partition = runner->config.rules.partition,
         .partition_count = runner->config.rules.partition_count,

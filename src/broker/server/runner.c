@@ -129,7 +129,6 @@ static enum gm_status call_step(struct gm_broker_runner *runner, struct gm_broke
     };
     if (call->request != NULL) {
         event.message = gm_request_message(call->request);
-        event.features = gm_request_features(call->request);
         gm_broker_request_rank(runner, call->request);
     }
     return step(runner, &event);
@@ -548,5 +547,5 @@ void gm_broker_runner_excuse(struct gm_broker_runner *runner)
 
 uint16_t gm_broker_runner_port(const struct gm_broker_runner *runner)
 {
-    return gm_server_port(runner->server, GM_PORT_CONTROL);
+    return gm_server_port(runner->server);
 }

@@ -16,8 +16,7 @@
 
 struct gm_broker_runner_config {
     struct gm_broker_config rules; /* key and house outlive the runner; blobs are the runner's */
-    const char *address;           /* "tcp://host:port"; old clients also use the next port */
-    bool one_port;                 /* which is then not opened */
+    const char *address;           /* "tcp://host:port" */
     const char *brokers;           /* that stand in for this one, as others reach them, or NULL */
     const char *folder;            /* state.db, blobs/, fraud/; made if need be */
     const char *store_url;         /* in the place of state.db (store.h); NULL: that file */

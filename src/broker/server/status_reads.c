@@ -24,7 +24,6 @@ static bool status_answer_try(struct gm_broker_runner *runner, const struct gm_b
         .now = gm_broker_time_now(),
         .handle = (uint64_t)(uintptr_t)call,
         .peer = call->peer,
-        .features = gm_request_features(call->request),
         .message = gm_request_message(call->request),
     };
     gm_broker_out_reset(out);

@@ -87,7 +87,6 @@ bool gm_broker_device_describe(const struct gm_broker *broker, const struct gm_b
         out->figures.profiles = slot->profiles;
         out->figures.memory_bytes = slot->memory_bytes;
         out->figures.host_memory_bytes = slot->host_memory_bytes;
-        out->figures.recomputes = (slot->features & GM_FEATURE_RECOMPUTE) != 0;
         out->figures.price_min = slot->price_min;
     }
     return slot->there || stored != NULL;

@@ -1,5 +1,5 @@
 /* What connected devices have reported about themselves. It is stored, because a worker that is
-   busy when the broker restarts reports again only after its task, and an older worker never does.
+   busy when the broker restarts reports again only after its task.
    Only status reports use it, while scheduling trusts only what this process has received. */
 #ifndef GM_BROKER_STATE_DEVICES_H
 #define GM_BROKER_STATE_DEVICES_H

@@ -90,7 +90,6 @@ static void job_activate_or_archive(struct gm_broker_job_index *index, struct gm
         active_insert(index, job);
     } else if (job->listing.archive_serial == 0 || job->listing.archive_stale || job->dirty) {
         job->listing.archive_serial = ++index->archive_serial;
-        index->archive_profiles |= job->needs.profiles[GM_TASK_GRADIENT];
     }
     job->dirty = job->listing.archive_stale = job->listing.visited = false;
     job->losses.curve_fresh = UINT32_MAX;

@@ -23,8 +23,6 @@ struct gm_broker_job_index {
     /* A linked list of the archived jobs that the current event has looked up. */
     struct gm_broker_job *visited;
     uint64_t archive_serial; /* This grows whenever an archived job is added, changed or removed. */
-    /* The set of arithmetic profiles that the gradient programs of all jobs ever archived use. */
-    uint32_t archive_profiles;
 };
 
 /* Adds a job, whose id and number must be set, as an active one. */

@@ -164,7 +164,6 @@ struct gm_broker_losses {
    (jobs/job_open.h). */
 struct gm_broker_needs {
     struct gm_op_set operations[GM_TASK_PACK + 1];
-    uint64_t features[GM_TASK_PACK + 1]; /* The protocol features that the worker needs. */
     /* The programs' arithmetic profiles, where bit p is enum gm_profile p. */
     uint32_t profiles[GM_TASK_PACK + 1];
 };

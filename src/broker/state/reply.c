@@ -3,7 +3,6 @@
 #include "base/text.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
-#include "message/reasons.h"
 
 enum gm_status gm_broker_ok(struct gm_broker *broker)
 {
@@ -73,12 +72,12 @@ enum gm_status gm_broker_verdict_reply(struct gm_broker *broker,
 enum gm_status gm_broker_no_job(struct gm_broker *broker)
 {
     char after[GM_TEXT_SIZE_CHARS];
-    if (broker->config.job_kept_ms == 0)
-        return gm_broker_refuse(broker, GM_NOT_FOUND, GM_WIRE_NO_JOB);
-    (void)gm_text_from_seconds(after, (double)broker->config.job_kept_ms / 1000);
-    return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
-                               GM_WIRE_NO_JOB "; those that have ended are removed after %s",
-                               after);
+    char text[GM_WIRE_TEXT_MAX] = "no such job";
+    if (broker->config.job_kept_ms != 0)
+        gm_text_append(text, sizeof text, "; those that have ended are removed after %s",
+                       gm_text_from_seconds(after, (double)broker->config.job_kept_ms / 1000));
+    return gm_broker_refused_because(broker, GM_REASON_NO_JOB,
+                                     gm_broker_refuse(broker, GM_NOT_FOUND, text));
 }
 
 const struct gm_broker_job *gm_broker_job_seen(const struct gm_broker *broker,

@@ -51,11 +51,9 @@ enum gm_status gm_broker_sign_lease(struct gm_broker *broker, const struct gm_br
         .inputs_root = lease->inputs_root,
         .iterations = work->steps == 0 ? 1 : work->steps,
         .seed = seed,
+        .price = lease->price,
         .deadline_unix_ms = lease->granted_unix_ms + lease->length_ms,
     };
-    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
-    if (peer != NULL && (peer->features & GM_FEATURE_CREDITS) != 0)
-        token.price = lease->price;
     if (token.price != 0)
         token.terms = gm_token_hash(view(&broker->ledger.book.terms));
     snprintf(token.profile, sizeof token.profile, "%s", gm_profile_name(work->profile));
@@ -174,17 +172,6 @@ enum gm_status gm_broker_attestations_agree(struct gm_bytes a, struct gm_bytes b
     return GM_OK;
 }
 
-/* A worker refuses a challenge that names a draw it does not know. Proofs of capacity name none. */
-static enum gm_challenge_draw draw_of(uint64_t features, enum gm_challenge_kind kind)
-{
-    if (kind == GM_CHALLENGE_ELEMENTS)
-        return GM_CHALLENGE_BY_COST;
-    if ((features & GM_FEATURE_OUTPUTS) != 0)
-        return gm_challenge_draw_make(GM_CHALLENGE_BY_OUTPUTS,
-                                      (features & GM_FEATURE_BOUNDED) != 0);
-    return (features & GM_FEATURE_TRAIL) != 0 ? GM_CHALLENGE_BY_TRAIL : GM_CHALLENGE_BY_COST;
-}
-
 enum gm_status gm_broker_sign_challenge(struct gm_broker *broker, struct gm_broker_lease *lease,
                                         const uint8_t nonce[static GM_TOKEN_NONCE_BYTES],
                                         enum gm_challenge_kind kind, uint64_t samples)
@@ -195,7 +182,7 @@ enum gm_status gm_broker_sign_challenge(struct gm_broker *broker, struct gm_brok
         .attestation = gm_token_hash(view(&lease->attestation)),
         .samples = samples,
         .kind = kind,
-        .draw = draw_of(broker->event->features, kind),
+        .draw = kind == GM_CHALLENGE_ELEMENTS ? GM_CHALLENGE_BY_COST : GM_CHALLENGE_NEWEST,
         .deadline_unix_ms = lease->granted_unix_ms + lease->length_ms,
     };
     memcpy(token.lease, lease->id.bytes, GM_ID_BYTES);

@@ -28,12 +28,9 @@ uint32_t gm_broker_replica_ppm(const struct gm_broker *broker, const struct gm_b
     return ppm > least ? (uint32_t)ppm : least;
 }
 
-uint32_t gm_broker_owed_ppm(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            bool older)
+uint32_t gm_broker_owed_ppm(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    return broker->config.audit_samples == 0
-               ? 0
-               : gm_audit_owed_ppm(older ? job->unreached.older_ppm : job->unreached.ppm);
+    return broker->config.audit_samples == 0 ? 0 : gm_audit_owed_ppm(job->unreached.ppm);
 }
 
 void gm_broker_trust_add(struct gm_broker_worker *worker, uint64_t flops)

@@ -25,8 +25,7 @@ double gm_broker_weight(const struct gm_broker_worker *worker, uint64_t unix_ms)
 void gm_broker_weight_set(struct gm_broker_worker *worker, double flops, uint64_t unix_ms);
 
 /* Returns the share of results, in ppm, that must be replayed because audits cannot reach enough of
-   the job's work. `older` asks about workers of earlier releases, whose audits skip large sums. */
-uint32_t gm_broker_owed_ppm(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            bool older);
+   the job's work. */
+uint32_t gm_broker_owed_ppm(const struct gm_broker *broker, const struct gm_broker_job *job);
 
 #endif

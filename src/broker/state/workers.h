@@ -109,9 +109,6 @@ struct gm_broker_slot {
     bool paid_only, has_hub; /* Copied from the last lease request. */
     /* The set of supported arithmetic profiles, from the last lease request (message/message.h). */
     uint64_t profiles;
-    /* The protocol features of the last request. They are kept per slot, since workers of several
-       releases may share a key. */
-    uint64_t features;
     uint64_t native; /* The profile that the device's tensor cores compute, from HELLO. */
     struct gm_op_set operations; /* The supported tensor operations, from the last request. */
     struct gm_broker_rest {
@@ -173,8 +170,6 @@ struct gm_broker_machine {
 struct gm_broker_peer {
     struct gm_key_public key;
     bool house;
-    /* The protocol features that the sender of the last request supports (message/message.h). */
-    uint64_t features;
     uint64_t heard_mono_ms;
     bool sent; /* The peer was redirected to another partition after its last request. */
     uint32_t odd_gradients; /* The peer's consecutive gradients that were outliers (alarm.h). */

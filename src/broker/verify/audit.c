@@ -22,10 +22,6 @@
 #include "rules/audit.h"
 #include "trust/audit_seed.h"
 
-/* An older worker's full set may be twice what the outputs' trail opens. Beyond that its uplink is
-   spared, and the result is replayed. */
-enum { OLDER_ANSWER_BYTES_MAX = 2 * GM_AUDIT_OUTPUT_SAMPLES_MIN * GM_AUDIT_TRAIL_SAMPLE_BYTES };
-
 /* ---- the challenge ---- */
 
 enum gm_status gm_broker_answer_size(const struct gm_program *program, const struct gm_task *task,
@@ -90,19 +86,12 @@ enum gm_status gm_broker_audit_begin(struct gm_broker *broker, const struct gm_b
     gm_audit_nonce(nonce, broker->config.key, lease->id.bytes, lease->nonce);
     struct gm_hash attestation = gm_token_hash(gm_broker_text_view(&lease->attestation));
     struct gm_hash seed = gm_audit_seed(nonce, &attestation);
-    /* Anybody can claim to be an older worker, so that must not bring an easier audit. Such a
-       worker cannot be asked for tiles of the outputs and their trail, but a full set has every
-       value. */
-    const bool older = (broker->event->features & GM_FEATURE_OUTPUTS) == 0;
-    lease->kind = older ? GM_CHALLENGE_FULL_SET : kind_of(broker, &seed);
+    lease->kind = kind_of(broker, &seed);
     for (;;) {
         GM_TRY(gm_broker_sign_challenge(
             broker, lease, nonce, (enum gm_challenge_kind)lease->kind,
             gm_audit_shard_samples(&job->recipe, broker->config.audit_samples)));
         enum gm_status status = answer_size(broker, job, lease, &lease->answer_bytes);
-        if (status == GM_OK && older && lease->kind == GM_CHALLENGE_FULL_SET &&
-            lease->answer_bytes > OLDER_ANSWER_BYTES_MAX)
-            status = GM_LIMIT;
         lease->audit = GM_BROKER_AUDIT_ASKED;
         gm_broker_mark_set(&lease->mark);
         if (status == GM_OK || status == GM_NO_MEMORY)
@@ -111,7 +100,7 @@ enum gm_status gm_broker_audit_begin(struct gm_broker *broker, const struct gm_b
             break;
         /* A few tiles would not make up for a full set. */
         if (lease->kind == GM_CHALLENGE_FULL_SET && task->replay == GM_BROKER_UNSEEN)
-            task->replay = older ? GM_BROKER_FORCED : GM_BROKER_DRAWN;
+            task->replay = GM_BROKER_DRAWN;
         lease->kind = GM_CHALLENGE_TILES;
     }
     gm_broker_text_fini(&lease->challenge);
@@ -273,7 +262,6 @@ static enum gm_status found_right(struct gm_broker *broker, struct gm_broker_job
     struct gm_challenge_token challenge;
     GM_TRY(gm_broker_worker_get(broker, &lease->key, &worker));
     GM_TRY(gm_challenge_token_open(&challenge, gm_broker_text_view(&lease->challenge), NULL));
-    const struct gm_hash seed = gm_audit_seed(challenge.nonce, &challenge.attestation);
     lease->audit = GM_BROKER_AUDIT_RIGHT;
     job->tally.audits++;
     job->tally.tiles += lease->tiles;
@@ -281,10 +269,8 @@ static enum gm_status found_right(struct gm_broker *broker, struct gm_broker_job
     job->dirty = true;
     if (by_chance(task))
         drawn_note(job, &challenge);
-    /* A replay that is to come will count the same work. An older worker is always asked for a full
-       set, and must not earn trust faster for it. */
-    if (lease->kind == GM_CHALLENGE_FULL_SET && kind_of(broker, &seed) == GM_CHALLENGE_FULL_SET &&
-        task->replay == GM_BROKER_UNSEEN)
+    /* A replay that is to come will count the same work. */
+    if (lease->kind == GM_CHALLENGE_FULL_SET && task->replay == GM_BROKER_UNSEEN)
         gm_broker_trust_add(worker, gm_broker_task_flops(job, task->id));
     return gm_broker_consider(broker, job, task);
 }

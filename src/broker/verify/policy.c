@@ -16,10 +16,6 @@
 #include "broker/verify/result.h"
 #include "job/best.h"
 
-/* Of results whose worker cannot be asked for tiles of the outputs. Its full sets may miss noise in
-   a part of one large output, which an audit must find half the time. */
-enum { OLDER_PPM = GM_PPM / 2 };
-
 static bool chance(struct gm_broker *broker, uint32_t ppm)
 {
     uint8_t drawn[8];
@@ -39,8 +35,7 @@ void gm_broker_replay_draw(struct gm_broker *broker, struct gm_broker_job *job,
        that nobody looks. */
     if (!gm_profile_is_exact(gm_graph_profile(&job->recipe, lease->task.kind)))
         return;
-    const bool older = (broker->event->features & GM_FEATURE_OUTPUTS) == 0;
-    const uint32_t owed_ppm = gm_broker_owed_ppm(broker, job, older);
+    const uint32_t owed_ppm = gm_broker_owed_ppm(broker, job);
     /* A twin's pay depends on the step, and it could not dispute a shard. */
     if (task->diverged || gm_broker_key_is_new(broker, &lease->key, flops) ||
         gm_broker_twin_at(job, lease->task.step) != NULL ||
@@ -48,8 +43,6 @@ void gm_broker_replay_draw(struct gm_broker *broker, struct gm_broker_job *job,
         task->replay = GM_BROKER_FORCED;
     else if (chance(broker, job->recipe.replay_ppm))
         task->replay = GM_BROKER_DRAWN;
-    else if (broker->config.audit_samples != 0 && older && chance(broker, OLDER_PPM))
-        task->replay = GM_BROKER_FORCED;
     else if (chance(broker, gm_broker_replica_ppm(broker, job, &lease->key, flops)))
         task->replica = GM_BROKER_REPLICA_DUE;
     if (task->replica == GM_BROKER_REPLICA_DUE && job->recipe.replicate_ppm == GM_PPM &&

@@ -206,7 +206,7 @@ void gm_fine_tuning_print(const gradmill_record *device, const char *prefix)
                            strtod(rate, NULL));
         else
             gm_text_append(text, sizeof text,
-                           "not measured (too slow, too little memory, or an older version).");
+                           "not measured (too slow, too little memory, or an old report).");
         const int width = printf("  %s%s: ", prefix, gm_lora_jobs[kind].method);
         gm_screen_words(stdout, width > 0 ? (size_t)width : 0, text);
         (void)putchar('\n');

@@ -54,10 +54,6 @@ static void market_load_print(const gradmill_record *estimate)
 {
     const gradmill_record load = gm_field_record(estimate, "market");
     const double share = gradmill_record_number(&load, "busy_share");
-    if (load.object == NULL) {
-        (void)printf("This broker is too old to say how busy it is.\n");
-        return;
-    }
     (void)printf(
         "The market has %llu running job%s, and %llu of %llu providers' devices are busy.\n",
         gm_field_count(&load, "jobs"), gm_text_s(gm_field_count(&load, "jobs")),

@@ -204,10 +204,8 @@ static enum gm_status ready_print(const struct broker *broker, struct gm_error *
         (void)printf("{\"event\":\"ready\",\"address\":\"%s\",\"port\":%u,\"key\":\"%s\"%s%s%s}\n",
                      address, port, key, url == NULL ? "" : ",\"page\":\"", url == NULL ? "" : url,
                      url == NULL ? "" : "\"");
-    else if (gm_args_has(broker->args, "--one-port"))
-        (void)printf("broker %s at %s\n", key, address);
     else
-        (void)printf("broker %s at %s (blobs at port %u)\n", key, address, (unsigned)port + 1);
+        (void)printf("broker %s at %s\n", key, address);
     if (url != NULL && !gm_args_has(broker->args, "--json"))
         (void)printf("status page at %s%s\n", url, broker->token[0] != '\0' ? "?token=..." : "");
     (void)fflush(stdout);
@@ -266,7 +264,6 @@ static enum gm_status broker_do(struct broker *broker, struct gm_error *err)
     const char *key;
     struct gm_broker_runner_config config = {
         .address = gm_args_value(broker->args, "--listen"),
-        .one_port = gm_args_has(broker->args, "--one-port"),
         .folder = gm_args_value(broker->args, "--dir"),
         .brokers = gm_args_value(broker->args, "--others"),
         .store_url = gm_args_value(broker->args, "--store"),
@@ -326,10 +323,7 @@ static enum gm_status broker_run(const struct gm_args *args, struct gm_error *er
 }
 
 static const struct gm_option broker_options[] = {
-    {"--listen", "ADDRESS", "the address and port; older clients also need the next port",
-     "tcp://127.0.0.1:7700"},
-    {"--one-port", NULL, "do not open the next port, and refuse the older clients that need it",
-     NULL},
+    {"--listen", "ADDRESS", "the address and port", "tcp://127.0.0.1:7700"},
     {"--desks", "N",
      "the number of partitions: brokers that share the database and are active at once; the same "
      "on all of them",

@@ -168,8 +168,6 @@ void gm_owner_view_print(const json_t *view)
     }
     if (json_object_get(view, "earnings") != NULL)
         gm_earnings_rows_emit(json_object_get(view, "earnings"), earnings_row_print, NULL);
-    else /* Older workers do not report "earnings". */
-        row_print("earned", "%s credits since the start, before the fee", text_of(view, "credits"));
     gm_tally_table_rows_emit(view, earnings_row_print, NULL);
     row_print("work", "%llu task%s accepted in %s, %s operations", (unsigned long long)accepted,
               gm_text_s(accepted), gm_text_from_seconds(time, (double)number_of(view, "seconds")),

@@ -55,25 +55,6 @@ struct earning {
     struct gm_earned *sum;
 };
 
-static enum gm_status account_earnings_add(struct gm_market *market, const struct earning *earning,
-                                           struct gm_error *err)
-{
-    struct gm_message request = {.type = GM_MESSAGE_ACCOUNT_ASK, .account_ask.first = UINT64_MAX};
-    struct gm_earned *sum = earning->sum;
-    struct gm_prospect terms;
-    struct gm_reply reply;
-    memcpy(request.account_ask.key, earning->key->bytes, GM_KEY_BYTES);
-    GM_TRY(terms_get(market, &terms, err));
-    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_ACCOUNT, &reply, err));
-    sum->detailed = false;
-    sum->total_nano += reply.message.account.earned_nano;
-    sum->held_nano += reply.message.account.held_nano;
-    sum->fee_ppm = terms.fee_ppm;
-    memcpy(sum->currency, terms.currency, sizeof sum->currency);
-    gm_reply_fini(&reply);
-    return GM_OK;
-}
-
 /* Adds one partition's earnings per period to the sum. Partitions answer at different times, so the
    periods are aligned to those of the first answer. */
 static void periods_add(struct gm_earned *sum, const struct gm_msg_earnings *said)
@@ -101,9 +82,7 @@ static enum gm_status partition_earnings_add(struct gm_market *market, void *ctx
     struct gm_message request = {.type = GM_MESSAGE_EARNINGS_ASK};
     struct gm_reply reply;
     memcpy(request.earnings_ask.key, earning->key->bytes, GM_KEY_BYTES);
-    const enum gm_status status = gm_market_ask(market, &request, GM_MESSAGE_EARNINGS, &reply, err);
-    if (status != GM_OK)
-        return status == GM_UNSUPPORTED ? account_earnings_add(market, earning, err) : status;
+    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_EARNINGS, &reply, err));
     const struct gm_msg_earnings *said = &reply.message.earnings;
     sum->unix_s = sum->unix_s != 0 ? sum->unix_s : said->unix_s;
     sum->total_nano += said->earned_nano;
@@ -125,7 +104,7 @@ enum gm_status gm_market_earnings_get(struct gm_market *market, const struct gm_
                                       struct gm_earned *out, struct gm_error *err)
 {
     struct earning earning = {key, out};
-    *out = (struct gm_earned){.detailed = true};
+    *out = (struct gm_earned){.unix_s = 0};
     return partitions_ask(market, partition_earnings_add, &earning, err);
 }
 
@@ -178,12 +157,11 @@ enum gm_status gm_market_pay_prospect_get(struct gm_market *market, struct gm_pr
 {
     struct loads loads = {.measured_ms = 0};
     GM_TRY(terms_get(market, out, err));
-    const enum gm_status status = partitions_ask(market, partition_load_add, &loads, err);
-    out->has_load = status == GM_OK;
+    GM_TRY(partitions_ask(market, partition_load_add, &loads, err));
     out->load = loads.sum;
-    if (out->has_load && loads.measured_ms > 0)
+    if (loads.measured_ms > 0)
         out->load.yield_ppm = (uint64_t)(loads.yield_ms / loads.measured_ms);
-    return status == GM_UNSUPPORTED ? GM_OK : status;
+    return GM_OK;
 }
 
 double gm_prospect_hourly_pay_nano(const struct gm_prospect *prospect, uint64_t flops_per_s)

@@ -6,8 +6,7 @@
 #include "client/market.h"
 
 struct gm_earned {
-    bool detailed;   /* false for an older broker, which reports neither fees nor periods */
-    uint64_t unix_s; /* the broker's time of this report, or 0 from an older broker */
+    uint64_t unix_s; /* the broker's time of this report */
     /* These are the fields of GM_MESSAGE_EARNINGS. */
     uint64_t total_nano, held_nano, fee_nano, fee_ppm;
     /* These also come from GM_MESSAGE_EARNINGS. */
@@ -29,7 +28,6 @@ uint64_t gm_earned_net(const struct gm_earned *earned);
 struct gm_prospect {
     uint64_t price, fee_ppm;
     char currency[GM_CURRENCY_CHARS];
-    bool has_load; /* false if the broker is too old to report its load */
     struct gm_msg_load load;
 };
 enum gm_status gm_market_pay_prospect_get(struct gm_market *market, struct gm_prospect *out,

@@ -14,15 +14,6 @@ static void text_copy(char *out, size_t size, struct gm_bytes text)
     (void)snprintf(out, size, "%.*s", (int)text.size_bytes, (const char *)text.data);
 }
 
-static enum gm_status old_broker_explain(enum gm_status status, const char *what,
-                                         struct gm_error *err)
-{
-    if (status != GM_UNSUPPORTED)
-        return status;
-    return gm_error_set(err, status,
-                        "the broker is too old for %s: its operator has to update gradmill", what);
-}
-
 enum gm_status gm_market_members_request(struct gm_market *market, const struct gm_message *request,
                                          enum gm_message_type expected, struct gm_reply *reply,
                                          struct gm_error *err)
@@ -34,7 +25,7 @@ enum gm_status gm_market_members_request(struct gm_market *market, const struct 
         gm_client_go(market->client, 1);
         status = gm_transfer_ask(transfer, GM_PORT_CONTROL, request, expected, reply, err);
     }
-    return old_broker_explain(status, "members and invitations", err);
+    return status;
 }
 
 /* Looks up a member's key by sending an update that changes nothing, which the broker answers with
@@ -119,8 +110,7 @@ enum gm_status gm_market_workers_check(struct gm_market *market, struct gm_bytes
     struct gm_reply reply;
     if (workers.size_bytes == 0)
         return GM_OK;
-    GM_TRY(old_broker_explain(gm_market_ask(market, &request, GM_MESSAGE_ADMITTED, &reply, err),
-                              "--workers", err));
+    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_ADMITTED, &reply, err));
     gm_reply_fini(&reply);
     if (market->tell != NULL)
         market->tell(market->tell_ctx, "the job's data goes only to the workers that --workers and "
@@ -136,10 +126,8 @@ enum gm_status gm_market_workers_save(struct gm_market *market,
     struct gm_message request = {.type = GM_MESSAGE_ADMITTED_ASK};
     struct gm_reply reply;
     memcpy(request.admitted_ask.job, id, GM_ID_BYTES);
-    enum gm_status status = gm_market_ask(market, &request, GM_MESSAGE_ADMITTED, &reply, err);
-    if (status != GM_OK)
-        /* A broker that is too old for this request has no restricted jobs. */
-        return status == GM_UNSUPPORTED ? GM_OK : status;
+    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_ADMITTED, &reply, err));
+    enum gm_status status = GM_OK;
     char *path = gm_path_join(dir, WORKERS_FILE);
     if (path == NULL)
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");

@@ -15,7 +15,7 @@ struct gm_member_view {
 /* Makes the market's key a member; doing it again costs no further use of the invitation. `name`
    may be NULL, and a name in the invitation takes precedence. GM_USAGE: the code is not 32 hex
    digits. GM_REFUSED: the invitation is unknown, expired, used up or revoked, or the key is banned.
-   GM_EXISTS: another member has that name. GM_UNSUPPORTED: the broker is too old. */
+   GM_EXISTS: another member has that name. */
 enum gm_status gm_market_invitation_redeem(struct gm_market *market, const char *code_hex,
                                            const char *name, struct gm_member_view *out,
                                            struct gm_error *err) GM_MUST_USE;

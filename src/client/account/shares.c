@@ -2,18 +2,6 @@
 
 #include <string.h>
 
-static enum gm_status fair_share_request(struct gm_market *market, const struct gm_message *request,
-                                         enum gm_message_type expected, struct gm_reply *reply,
-                                         struct gm_error *err)
-{
-    const enum gm_status status = gm_market_ask(market, request, expected, reply, err);
-    if (status != GM_UNSUPPORTED)
-        return status;
-    return gm_error_set(err, status,
-                        "this broker is too old for fair share and priorities: its jobs take "
-                        "equal turns");
-}
-
 enum gm_status gm_market_priority_set(struct gm_market *market,
                                       const uint8_t id[static GM_ID_BYTES], uint64_t priority,
                                       struct gm_error *err)
@@ -21,8 +9,8 @@ enum gm_status gm_market_priority_set(struct gm_market *market,
     struct gm_message request = {.type = GM_MESSAGE_PRIORITY, .priority.priority = priority};
     struct gm_reply reply;
     memcpy(request.priority.job, id, GM_ID_BYTES);
-    GM_TRY(gm_job_loss_explain(
-        market, id, fair_share_request(market, &request, GM_MESSAGE_OK, &reply, err), err));
+    GM_TRY(gm_job_loss_explain(market, id,
+                               gm_market_ask(market, &request, GM_MESSAGE_OK, &reply, err), err));
     gm_reply_fini(&reply);
     return GM_OK;
 }
@@ -35,7 +23,7 @@ static enum gm_status partition_shares_visit(struct gm_market *market, gm_share_
     for (bool more = true; more && status == GM_OK;) {
         struct gm_reply reply;
         uint32_t count;
-        GM_TRY(fair_share_request(market, &request, GM_MESSAGE_SHARE, &reply, err));
+        GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_SHARE, &reply, err));
         const uint32_t partition = gm_client_partition(market->client, &count);
         const struct gm_msg_share *share = &reply.message.share;
         more = share->weight != 0 && memcmp(share->key, request.share_ask.after, GM_KEY_BYTES) > 0;

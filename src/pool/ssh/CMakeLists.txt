@@ -16,4 +16,4 @@ const char gm_remote_script_version[] = \"${version}\";
 
 gm_library(NAME gm_pool_ssh FOLDER pool/ssh
   SOURCES destination.c link.c process.c remote.c ${CMAKE_CURRENT_BINARY_DIR}/host_script.c
-  DEPENDS gm_base)
+  DEPENDS gm_base gm_message)

@@ -3,7 +3,7 @@
 # script's folder, which is removed when its job is done, or 12 hours after its last contact.
 #
 #   greet                      says what became of the task, starts the janitor, and removes expired folders
-#   has PROGRAM                says the program's commit if it runs. PROGRAM is "own", or the name of an upload
+#   has PROGRAM                says the program's protocol and commit if it runs. PROGRAM is "own", or the name of an upload
 #   receive FILE BYTES         stores the input
 #   install PROGRAM            makes the files that were received in upload/ that program
 #   start PROGRAM TASK         runs gradmill with the input's lines as arguments, beyond the end of this login
@@ -78,21 +78,6 @@ is_alive() { # ROLE: sets $record and $pid
 is_busy() { is_alive task || is_alive runner; }
 
 role_kill() { if is_alive "$1" && [ "$pid" != $$ ]; then kill -KILL "$pid" 2>/dev/null || true; fi; }
-
-# Takes over processes started by earlier releases, which kept plain .pid files. Their runner keeps
-# running, while their janitor and watch processes are killed, to be replaced.
-earlier_adopt() {
-    for role in runner janitor watch; do
-        { read -r pid <"$role.pid" && tr '\0' ' ' <"/proc/$pid/cmdline" | grep -qF "${PWD##*/}/host.sh $role"; } 2>/dev/null ||
-            continue
-        if [ $role != runner ]; then
-            kill "$pid" || true
-        elif record_make runner "$pid" && read -r pid <task.pid; then
-            record_make task "$pid" || true
-        fi
-    done
-    rm -f ./*.pid
-}
 
 detach() { # VERB [ARGUMENTS]: returns once the process has recorded itself, or has ended
     trap '' HUP
@@ -221,7 +206,8 @@ others_sweep() {
 verb_greet() {
     chmod 700 . 2>/dev/null || true
     touch seen
-    earlier_adopt
+    # The broker would refuse a task that was started under another protocol, and has ended its lease.
+    [ -e "protocol.$GRADMILL_SSH_PROTOCOL" ] || { task_end && rm -f task.*.*.* runner.*.*.*; }
     say "node $node_name"
     say "boot $boot"
     say "task $(task_state)"
@@ -233,15 +219,18 @@ verb_greet() {
 
 is_idle() { ! is_busy || [ "$pid" = $$ ]; }
 
-# Kills the task and removes the folder. NFS cannot remove an open file, such as this script, so a
-# new shell does the removal. It retries for a while, because the janitor processes of other nodes
-# have yet to notice.
-verb_clean() {
-    earlier_adopt
+task_end() {
     role_kill task
     role_kill runner
     await is_idle || die "its task does not end"
     foreign_end
+}
+
+# Kills the task and removes the folder. NFS cannot remove an open file, such as this script, so a
+# new shell does the removal. It retries for a while, because the janitor processes of other nodes
+# have yet to notice.
+verb_clean() {
+    task_end
     say idle
     role_kill watch
     role_kill janitor
@@ -264,6 +253,7 @@ program_find() { # PROGRAM
 
 verb_has() {
     program_find "$1" && version=$("$program" --version 2>&1) || return 0
+    say "protocol $(echo "$version" | sed -n 's/^protocol //p')"
     say "commit ${version##*commit }"
 }
 
@@ -315,9 +305,10 @@ verb_start() {
     [ -z "$key" ] || key_open "$key"
     unset GRADMILL_BROKER GRADMILL_BROKER_KEY GRADMILL_JOIN GRADMILL_KEY GRADMILL_PROXY
     case " $* " in *" --device gpus "*) unset GRADMILL_THREADS ;; esac # it is refused without a CPU
-    rm -f ended worker.key task.*.*.* runner.*.*.* stopped.*
+    rm -f ended worker.key task.*.*.* runner.*.*.* stopped.* protocol.*
     printf '%s\n' "$2" | cat >task.name # cat says why it cannot write, and the shell does not
     printf '%s\n' "$node_name" | cat >origin
+    touch "protocol.$GRADMILL_SSH_PROTOCOL"
     detach runner "$@"
 }
 

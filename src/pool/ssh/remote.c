@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "message/protocol.h"
 
 enum {
     COMMAND_CHARS = 1024 + 4 * GM_REMOTE_FOLDER_CHARS,
@@ -48,9 +49,11 @@ static enum gm_status shell_code_start(struct gm_remote *remote, const char *cod
         gm_text_append(command, sizeof command, remote->folder[0] == '\0' ? "." : "./");
     for (const char *c = remote->folder; *c != '\0'; c++)
         gm_text_append(command, sizeof command, "\\%03o", (unsigned char)*c);
-    gm_text_append(command, sizeof command,
-                   "\"); export GRADMILL_SSH_PLACE=\"$p\"; f=$p/" GM_REMOTE_ROOT "/%s; ",
-                   remote->id);
+    gm_text_append(
+        command, sizeof command,
+        "\"); export GRADMILL_SSH_PLACE=\"$p\" GRADMILL_SSH_PROTOCOL=%u; f=$p/" GM_REMOTE_ROOT
+        "/%s; ",
+        (unsigned)gm_protocol, remote->id);
     /* Earlier releases ignored XDG_CACHE_HOME, so a folder that exists in ~/.cache is still
        used. */
     if (remote->folder[0] == '\0')

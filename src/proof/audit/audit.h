@@ -121,8 +121,8 @@ struct gm_audit_case {
     const struct gm_challenge_token *challenge;
     struct gm_bytes challenge_token;
     struct gm_bytes lease_token; /* may be empty; fraud proofs then leave it out */
-    /* Gives an older draw no more steps than a bounded one, as a broker does. That never changes
-       its tiles, but may end in GM_LIMIT. */
+    /* Gives an unbounded draw no more steps than a bounded one, as a broker does. That never
+       changes its tiles, but may end in GM_LIMIT. */
     bool bounded;
 };
 

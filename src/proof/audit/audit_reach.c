@@ -23,7 +23,7 @@ struct survey {
     uint64_t place; /* The position of the last tested tile, as a fraction of 2^64. */
     /* The work found so far in tiles that are too expensive, and in large sums, as group
        weights. */
-    double unreached, in_sums;
+    double unreached;
 };
 
 /* Returns the next index below `count` to test. Stepping by the golden ratio spreads any number of
@@ -50,7 +50,6 @@ static enum gm_status sample_tile_classify(struct survey *s, const struct gm_aud
         GM_TRY(status == GM_LIMIT ? GM_OK : status);
     }
     s->unreached += found == GM_AUDIT_TILE_TOO_EXPENSIVE ? weight : 0;
-    s->in_sums += found == GM_AUDIT_TILE_LARGE_SUM ? weight : 0;
     return GM_OK;
 }
 
@@ -75,7 +74,6 @@ static enum gm_status unreached_share_estimate(struct survey *s, struct gm_audit
             GM_TRY(sample_tile_classify(s, group, weight / count, err));
     }
     out->ppm = (uint32_t)lround(fmin(1, s->unreached / all) * MILLION);
-    out->older_ppm = (uint32_t)lround(fmin(1, (s->unreached + s->in_sums) / all) * MILLION);
     return GM_OK;
 }
 
@@ -84,7 +82,7 @@ enum gm_status gm_audit_unreached_share_estimate(const struct gm_program *progra
                                                  struct gm_error *err)
 {
     struct survey s = {.effort = gm_audit_effort(true)};
-    *out = (struct gm_audit_unreached){0, 0};
+    *out = (struct gm_audit_unreached){0};
     GM_TRY(gm_audit_view_init(&s.view, program, err));
     enum gm_status status = gm_audit_groups_init(&s.groups, &s.view, err);
     if (status == GM_OK && s.groups.count > 0)

@@ -6,9 +6,7 @@
 #include "proof/audit/audit.h"
 
 struct gm_audit_unreached {
-    uint32_t ppm; /* The share for current workers, whose audits use bounded draws. */
-    /* The share for older workers, whose audits skip large sums. It is never below `ppm`. */
-    uint32_t older_ppm;
+    uint32_t ppm;
 };
 
 /* Estimates the chance that a tile sampled in proportion to its work is too expensive to audit, by

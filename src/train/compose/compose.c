@@ -78,7 +78,7 @@ static enum gm_status program_put(struct gm_composed *out, const struct gm_progr
 
 /* ---- programs ---- */
 
-/* Whether a task that names the tensors of so many results, and others, is one for any worker. */
+/* Whether a task that names the tensors of so many results, and others, is a short one. */
 static bool task_fits(const struct gm_composed *out, uint32_t result_count, uint32_t other_count)
 {
     uint64_t tensors = out->model->param_count + GM_OUTPUT_GRADIENTS;

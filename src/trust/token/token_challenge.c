@@ -40,7 +40,7 @@ enum gm_status gm_challenge_token_sign(const struct gm_challenge_token *challeng
     return gm_token_sign(GM_TOKEN_CHALLENGE, key, &payload, out, err);
 }
 
-/* Absent in tokens that older programs read. */
+/* The first draw is not written, as stored tokens lack it. */
 static enum gm_status read_draw(struct gm_cbor_reader *r, enum gm_challenge_draw *out)
 {
     uint64_t draw = 0;

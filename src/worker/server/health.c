@@ -186,8 +186,7 @@ void gm_runner_farewell(const struct gm_runner_config *config, const char *why)
                                                    .label = gm_message_text(label),
                                                    .machine = config->machine}};
     struct gm_reply reply;
-    if ((gm_client_features(client) & GM_FEATURE_POOL) != 0 &&
-        gm_client_call(client, GM_PORT_CONTROL, &message, FAREWELL_MS, &reply, NULL) == GM_OK)
+    if (gm_client_call(client, GM_PORT_CONTROL, &message, FAREWELL_MS, &reply, NULL) == GM_OK)
         gm_reply_fini(&reply);
 }
 

@@ -122,14 +122,13 @@ void gm_presence_tick(struct gm_presence *presence, struct gm_runner *runner,
     memcpy(presence->sent, message.presence.slots, sizeof presence->sent);
     struct gm_lane_job job = {.kind = GM_LANE_ASK};
     gm_buf_init(&job.bytes, GM_WIRE_BYTES_MAX);
-    if (gm_message_encode(&message, GM_FEATURES_ALL, &job.bytes) == GM_OK)
+    if (gm_message_encode(&message, &job.bytes) == GM_OK)
         gm_lane_give(&presence->lane, job);
     else
         gm_buf_fini(&job.bytes);
 }
 
-/* Sends a heartbeat and ignores errors, since the next one replaces a lost one. The client sends
-   none to an older broker. */
+/* Sends a heartbeat and ignores errors, since the next one replaces a lost one. */
 static void report_send(void *client, struct gm_lane_job *job)
 {
     struct gm_message message;

@@ -116,7 +116,7 @@ static void question_give(struct gm_hand *hand, struct gm_lane *lane,
     struct gm_lane_job job = {.kind = GM_LANE_ASK, .number = number, .wait_ms = wait_ms};
     job.segment.active = hand->in_segment;
     gm_buf_init(&job.bytes, GM_WIRE_BYTES_MAX);
-    enum gm_status status = gm_message_encode(message, GM_FEATURES_ALL, &job.bytes);
+    enum gm_status status = gm_message_encode(message, &job.bytes);
     if (status == GM_OK) {
         gm_lane_give(lane, job);
         return;

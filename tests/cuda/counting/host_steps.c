@@ -248,7 +248,7 @@ static bool broker_fits(const struct gm_memory_request *request)
     must(gm_job_sizes_lower(request->recipe, request->programs, &sizes, &err));
     return gm_fit_offer_can_run_segment(
         &sizes, &(struct gm_fit_offer){.memory_bytes = request->limit_bytes,
-                                       .room = {true, request->host_bytes},
+                                       .host_bytes = request->host_bytes,
                                        .segment_bytes = request->host_bytes});
 }
 

@@ -107,11 +107,10 @@ def job(base, chats):
 
 
 def free_ports():
-    """Returns the first of two adjacent free ports, below the system's ephemeral range."""
+    """Returns a free port below the system's ephemeral range."""
     for port in range(10000 + os.getpid() % 10000 * 2, 32000, 2):
-        with socket.socket() as control, socket.socket() as blobs, contextlib.suppress(OSError):
+        with socket.socket() as control, contextlib.suppress(OSError):
             control.bind(("127.0.0.1", port))
-            blobs.bind(("127.0.0.1", port + 1))
             return port
     raise OSError("no free ports")
 

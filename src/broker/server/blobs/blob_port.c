@@ -60,11 +60,10 @@ static void ok(struct gm_request *request)
 /* ---- reading ---- */
 
 /* A large blob need not go over our line: who may read it is told where else it is. */
-static void url_add(struct gm_broker_runner *runner, const struct gm_request *request,
-                    const struct gm_hash *root, uint64_t size_bytes, struct gm_buf *out)
+static void url_add(struct gm_broker_runner *runner, const struct gm_hash *root,
+                    uint64_t size_bytes, struct gm_buf *out)
 {
     if (runner->mirror != NULL && size_bytes > GM_BLOB_PIECE_BYTES &&
-        (gm_request_features(request) & GM_FEATURE_BUCKET) != 0 &&
         gm_blob_store_mirrors(runner->blobs, root))
         gm_s3_mirror_url(runner->mirror, root, size_bytes, out);
 }
@@ -80,7 +79,7 @@ static void tree_serve(struct gm_broker_runner *runner, struct gm_request *reque
         return;
     gm_buf_init(&pieces, GM_WIRE_BYTES_MAX);
     gm_buf_init(&url, GM_URL_BYTES_MAX);
-    url_add(runner, request, &root, reply.tree.size_bytes, &url);
+    url_add(runner, &root, reply.tree.size_bytes, &url);
     if (url.size_bytes > 0 && !sendable(runner, request, &root, reply.tree.size_bytes)) {
         gm_buf_fini(&url);
         return;

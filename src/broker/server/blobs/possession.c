@@ -36,9 +36,9 @@ static enum gm_status finished_upload_record(struct gm_broker_runner *runner,
     return GM_OK;
 }
 
-/* Stored pieces that this peer has not uploaded are listed as missing, unless it can prove
-   possession, for which it gets a nonce. The lock `arriving` is held. */
-static enum gm_status unproven_pieces_request(const struct gm_uploader *uploader, bool can_prove,
+/* If there are stored pieces that this peer has not uploaded, it gets a nonce with which to prove
+ * possession. The lock `arriving` is held. */
+static enum gm_status unproven_pieces_request(const struct gm_uploader *uploader,
                                               struct gm_buf *missing, struct gm_buf *nonce)
 {
     const uint64_t count = gm_blob_piece_count(uploader->size_bytes);
@@ -53,9 +53,7 @@ static enum gm_status unproven_pieces_request(const struct gm_uploader *uploader
         const uint8_t bit = (uint8_t)(1u << (i % 8));
         if ((*bits & bit) != 0 || gm_uploader_has_piece(uploader, i))
             continue;
-        if (!can_prove)
-            *bits |= bit;
-        else if (nonce->size_bytes == 0)
+        if (nonce->size_bytes == 0)
             gm_buf_append(nonce, uploader->nonce, sizeof uploader->nonce);
     }
     return nonce->status;
@@ -66,7 +64,6 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
                                         struct gm_buf *missing, struct gm_buf *nonce,
                                         struct gm_error *err)
 {
-    const bool can_prove = (gm_request_features(request) & GM_FEATURE_HOLDING) != 0;
     const struct gm_bytes values = begin->pieces;
     struct gm_uploader *uploader;
     struct gm_hash root;
@@ -83,7 +80,7 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
     if (status == GM_OK)
         left = uploader->left;
     if (status == GM_OK && left != 0)
-        status = unproven_pieces_request(uploader, can_prove, missing, nonce);
+        status = unproven_pieces_request(uploader, missing, nonce);
     (void)pthread_mutex_unlock(&runner->arriving);
     return status == GM_OK && left == 0
                ? finished_upload_record(runner, request, &root, begin->size_bytes, err)

@@ -126,7 +126,7 @@ static bool job_had_segments(const void *record)
 
 static const struct gm_schema_field unreached_fields[] = {
     JOB(0, unreached.ppm, UINT, .max = GM_PPM),
-    JOB(1, unreached.older_ppm, UINT, .max = GM_PPM),
+    JOB(1, unreached.ppm, UINT, .max = GM_PPM),
     GM_SCHEMA_END,
 };
 

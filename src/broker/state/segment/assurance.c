@@ -122,8 +122,8 @@ struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
                                  .rounds = gm_broker_is_diloco(job),
                                  .fed = job->recipe.fed != 0};
     if (job->surveyed && broker->config.audit_samples != 0)
-        known.unreached = (struct gm_unreached){true, job->unreached.ppm, job->unreached.older_ppm,
-                                                gm_broker_owed_ppm(broker, job, false)};
+        known.unreached =
+            (struct gm_unreached){true, job->unreached.ppm, gm_broker_owed_ppm(broker, job)};
     for (size_t i = 0; i < job->provenance_count; i++) {
         const uint32_t first = job->provenance[i]->number * STEPS;
         const struct gm_broker_standing_steps steps =

@@ -12,7 +12,6 @@ struct gm_broker_unit {
     const char *word, *part_word;
     const char *preposition; /* For messages: "at" a step, but "in" a round. */
     uint32_t first_number;   /* The number by which messages call the first step or round. */
-    uint64_t features;       /* The protocol features that a peer needs for such a job. */
 
     /* The job's segments run one after another, and each advances the job. Otherwise they run the
        tasks of one round in parallel, and a trusted worker's update advances the job. */

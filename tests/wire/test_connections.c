@@ -9,13 +9,12 @@
 #include "relay.h"
 #include "wire/meter.h"
 
-enum { DESCRIPTORS = 256, MINUTE_MS = 60000 };
+enum { MINUTE_MS = 60000 };
 
-static void one_port_open(struct net *net, size_t connections_max, uint64_t open_bytes_max)
+static void limited_open(struct net *net, size_t connections_max, uint64_t open_bytes_max)
 {
     net_open(net);
     net_shut(net);
-    net->one_port = true;
     net->connections_max = connections_max;
     net->open_bytes_max = open_bytes_max;
     net_reopen(net);
@@ -31,66 +30,24 @@ static struct gm_client *client_open(const struct net *net, struct gm_client_con
     return client;
 }
 
-static int connections_count(const struct net *net, enum gm_port port)
-{
-    int count = 0;
-    for (int fd = 0; fd < DESCRIPTORS; fd++) {
-        struct sockaddr_in far = {0};
-        socklen_t size = sizeof far;
-        count += getpeername(fd, (struct sockaddr *)&far, &size) == 0 &&
-                 far.sin_family == AF_INET &&
-                 ntohs(far.sin_port) == gm_server_port(net->server, port);
-    }
-    return count;
-}
-
-Test(one_port, only_old_peers_use_the_second_port)
-{
-    for (int old = 0; old < 2; old++) {
-        struct net net;
-        net_open(&net);
-        struct gm_client *client =
-            client_open(&net, (struct gm_client_config){.unknown = old ? GM_FEATURE_ONE_PORT : 0});
-        net_ask_job(client, GM_PORT_BLOBS, 1);
-        cr_assert_eq(connections_count(&net, GM_PORT_CONTROL), 2 - old);
-        cr_assert_eq(connections_count(&net, GM_PORT_BLOBS), old);
-        gm_client_close(client);
-        net_close(&net);
-    }
-}
-
-Test(one_port, a_broker_without_the_second_port_tells_old_clients_why)
-{
-    struct net net;
-    struct gm_error err;
-    one_port_open(&net, 0, 0);
-    cr_assert_eq(gm_server_port(net.server, GM_PORT_BLOBS), 0);
-    struct gm_client *old =
-        client_open(&net, (struct gm_client_config){.unknown = GM_FEATURE_ONE_PORT});
-    cr_assert_eq(net_try_job(old, GM_PORT_CONTROL, 1, &err), GM_REFUSED);
-    cr_assert_not_null(strstr(err.text, "upgrade"), "%s", err.text);
-    gm_client_close(old);
-    net_close(&net);
-}
-
 /* ---- limits ---- */
 
 static bool blob_handshake_is_answered(struct raw *raw, const struct net *net)
 {
     static const uint8_t greeting[8] = {0, 'S', 'P', 0, 0, 0x30, 0, 1};
     uint8_t answer[8];
-    raw_connect(raw, gm_server_port(net->server, GM_PORT_CONTROL));
+    raw_connect(raw, gm_server_port(net->server));
     cr_assert(raw_send(raw, greeting, sizeof greeting));
     return recv(raw->fd, answer, sizeof answer, MSG_WAITALL) == sizeof answer;
 }
 
-Test(one_port, stalled_uploads_take_no_connection_from_control_messages)
+Test(connections, stalled_uploads_take_no_connection_from_control_messages)
 {
     /* These bytes are only the beginning of a 1 MiB frame. */
     static const uint8_t begun[100] = {[5] = 0x10, [8] = 0x80};
     struct net net;
     struct raw stalled[2], late;
-    one_port_open(&net, 2, 0);
+    limited_open(&net, 2, 0);
     for (int i = 0; i < 2; i++) {
         cr_assert(blob_handshake_is_answered(&stalled[i], &net));
         cr_assert(raw_send(&stalled[i], begun, sizeof begun));
@@ -120,7 +77,7 @@ static void lease_ask(struct raw *raw, uint32_t number)
     gm_buf_fini(&frame);
 }
 
-Test(one_port, open_blob_requests_take_no_memory_from_control_messages)
+Test(connections, open_blob_requests_take_no_memory_from_control_messages)
 {
     enum { OPEN_BYTES_MAX = 400, ASKS = 40 };
     struct net net;
@@ -181,12 +138,12 @@ static void upload_begin(struct upload *upload, const struct net *net, uint64_t 
 }
 
 /* At this rate limit, the upload would take 17 minutes. */
-Test(one_port, control_messages_and_downloads_pass_a_throttled_upload)
+Test(connections, control_messages_and_downloads_pass_a_throttled_upload)
 {
     static struct upload upload;
     struct net net;
     struct gm_reply reply;
-    one_port_open(&net, 0, 0);
+    limited_open(&net, 0, 0);
     upload_begin(&upload, &net, 1000, NET_WAIT_MS);
     for (uint8_t i = 0; i < 100; i++)
         net_ask_job(upload.client, GM_PORT_CONTROL, i);
@@ -205,11 +162,11 @@ Test(one_port, control_messages_and_downloads_pass_a_throttled_upload)
 
 /* The upload takes longer than its caller's timeout and the broker's timeout for unauthenticated
    peers, and other requests meanwhile move the replay window past it. */
-Test(one_port, a_throttled_upload_arrives_however_long_it_takes)
+Test(connections, a_throttled_upload_arrives_however_long_it_takes)
 {
     static struct upload upload;
     struct net net;
-    one_port_open(&net, 0, 0);
+    limited_open(&net, 0, 0);
     upload_begin(&upload, &net, 400000, 2000);
     (void)gm_server_tick(net.server, gm_clock_monotonic_ns() / 1000000 + MINUTE_MS);
     for (int i = 0; i < 1100; i++)
@@ -220,7 +177,7 @@ Test(one_port, a_throttled_upload_arrives_however_long_it_takes)
     net_close(&net);
 }
 
-Test(one_port, the_meter_keeps_to_its_rate_and_saves_nothing_up)
+Test(connections, the_meter_keeps_to_its_rate_and_saves_nothing_up)
 {
     for (uint64_t rate = 10000; rate <= 1000000000; rate *= 10) {
         struct gm_meter meter = {.upload_bytes_per_s = rate};
@@ -244,13 +201,13 @@ Test(one_port, the_meter_keeps_to_its_rate_and_saves_nothing_up)
     }
 }
 
-Test(one_port, the_counters_agree_with_what_a_relay_saw)
+Test(connections, the_counters_agree_with_what_a_relay_saw)
 {
     struct net net;
     struct relay relay;
     struct gm_reply reply;
     net_open(&net);
-    relay_open(&relay, gm_server_port(net.server, GM_PORT_CONTROL));
+    relay_open(&relay, gm_server_port(net.server));
     struct gm_client *client = net_client(&net, relay.address);
     cr_assert_eq(gm_client_ask(client, GM_PORT_BLOBS,
                                &(struct gm_message){.type = GM_MESSAGE_PIECE_ASK}, NET_WAIT_MS,
@@ -271,12 +228,12 @@ Test(one_port, the_counters_agree_with_what_a_relay_saw)
     net_close(&net);
 }
 
-Test(one_port, anonymous_keys_keep_half_of_the_connections)
+Test(connections, anonymous_keys_keep_half_of_the_connections)
 {
     enum { PLACES = 8, KNOWN = 1, ANONYMOUS = 6 };
     struct gm_client *clients[KNOWN + ANONYMOUS];
     struct net net;
-    one_port_open(&net, PLACES, 0);
+    limited_open(&net, PLACES, 0);
     for (int i = 0; i < KNOWN + ANONYMOUS; i++) {
         (void)pthread_mutex_lock(&net.lock);
         net.rank = i < ANONYMOUS ? GM_RANK_ANONYMOUS : GM_RANK_KNOWN;
