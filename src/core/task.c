@@ -66,29 +66,28 @@ void gm_secagg_version_encode(struct gm_buf *out)
     gm_cbor_put_u64(out, 2);
 }
 
-enum gm_status gm_secagg_version_decode(struct gm_cbor_reader *reader, enum gm_secagg_version *out)
+enum gm_status gm_secagg_version_decode(struct gm_cbor_reader *reader)
 {
     uint64_t number;
     GM_TRY(gm_cbor_read_u64(reader, "secure aggregation version", &number));
     if (number != 2)
         return gm_error_set(reader->err, GM_UNSUPPORTED,
                             "secure aggregation: version %" PRIu64 ", expected 2", number);
-    *out = GM_SECAGG_V2;
     return GM_OK;
 }
 
-static void sum_encode(const struct gm_task_secagg *sum, struct gm_buf *out)
+static void sum_encode(const struct gm_task_secagg *sum, bool with_version, struct gm_buf *out)
 {
-    gm_cbor_put_array(out, sum->version == GM_SECAGG_V1 ? 4 : 5);
+    gm_cbor_put_array(out, with_version ? 5 : 4);
     gm_cbor_put_u64(out, (uint64_t)sum->part);
     gm_cbor_put_u64(out, sum->own);
     gm_cbor_put_bytes(out, sum->round.bytes, GM_HASH_SIZE);
     gm_keys_encode(sum->keys, sum->count, out);
-    if (sum->version != GM_SECAGG_V1)
+    if (with_version)
         gm_secagg_version_encode(out);
 }
 
-enum gm_status gm_task_encode(const struct gm_task *task, struct gm_buf *out)
+static enum gm_status task_encode(const struct gm_task *task, bool with_version, struct gm_buf *out)
 {
     size_t start_bytes = out->size_bytes;
     const bool is_private = task->profile == GM_PROFILE_PRIVATE;
@@ -126,11 +125,16 @@ enum gm_status gm_task_encode(const struct gm_task *task, struct gm_buf *out)
     }
     if (sums) {
         gm_cbor_put_u64(out, KEY_SUM);
-        sum_encode(&task->sum, out);
+        sum_encode(&task->sum, with_version, out);
     }
     if (out->status == GM_OK && out->size_bytes - start_bytes > GM_TASK_ENCODED_MAX)
         return GM_LIMIT;
     return out->status;
+}
+
+enum gm_status gm_task_encode(const struct gm_task *task, struct gm_buf *out)
+{
+    return task_encode(task, true, out);
 }
 
 static enum gm_status read_number(struct gm_cbor_reader *reader, int64_t key, const char *field,
@@ -276,8 +280,7 @@ static enum gm_status read_sum(struct gm_cbor_reader *reader, struct gm_task *ta
     GM_TRY(gm_cbor_read_u64_max(reader, "place", GM_SECAGG_SITES_MAX - 1, &own));
     GM_TRY(gm_cbor_read_exact(reader, "round", sum->round.bytes, GM_HASH_SIZE));
     GM_TRY(gm_keys_decode(reader, &sum->count, &sum->keys));
-    if (gm_cbor_items_left(reader) > 0)
-        GM_TRY(gm_secagg_version_decode(reader, &sum->version));
+    GM_TRY(gm_secagg_version_decode(reader));
     GM_TRY(gm_cbor_end(reader));
     sum->part = (enum gm_secagg_part)part;
     sum->own = (uint32_t)own;
@@ -317,15 +320,25 @@ enum gm_status gm_task_decode(struct gm_bytes bytes, struct gm_task *out, struct
     return GM_OK;
 }
 
-enum gm_status gm_task_hash(const struct gm_task *task, struct gm_hash *hash)
+static enum gm_status task_hash(const struct gm_task *task, bool with_version, struct gm_hash *hash)
 {
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_TASK_ENCODED_MAX);
-    enum gm_status status = gm_task_encode(task, &bytes);
+    enum gm_status status = task_encode(task, with_version, &bytes);
     if (status == GM_OK)
         *hash = gm_blake3(bytes.data, bytes.size_bytes);
     gm_buf_fini(&bytes);
     return status;
+}
+
+enum gm_status gm_task_hash(const struct gm_task *task, struct gm_hash *hash)
+{
+    return task_hash(task, true, hash);
+}
+
+enum gm_status gm_task_round_hash(const struct gm_task *task, struct gm_hash *hash)
+{
+    return task_hash(task, false, hash);
 }
 
 enum gm_status gm_program_outputs_root(const struct gm_program *program,

@@ -46,12 +46,8 @@ enum gm_secagg_part {
 
 enum { GM_SECAGG_SITES_MIN = 3, GM_SECAGG_SITES_MAX = 64 };
 
-/* Of the protocol. Version 1 trusts the broker to follow it, version 2 does not. */
-enum gm_secagg_version { GM_SECAGG_V1, GM_SECAGG_V2 };
-
 struct gm_task_secagg {
     enum gm_secagg_part part;
-    enum gm_secagg_version version;
     uint32_t own;         /* the site's place among all; of TAKE 0 */
     struct gm_hash round; /* the same at every site, and of no other sum; of TAKE zeros */
     uint32_t count;
@@ -90,16 +86,17 @@ void gm_keys_encode(const struct gm_key_public *keys, uint32_t count, struct gm_
 enum gm_status gm_keys_decode(struct gm_cbor_reader *reader, uint32_t *count,
                               struct gm_key_public **out) GM_MUST_USE;
 
-/* The number 2. Version 1 is left out of every encoding, so that its hashes stay. */
+/* These write and require the version of secure aggregation, which is 2. */
 void gm_secagg_version_encode(struct gm_buf *out);
-enum gm_status gm_secagg_version_decode(struct gm_cbor_reader *reader,
-                                        enum gm_secagg_version *out) GM_MUST_USE;
+enum gm_status gm_secagg_version_decode(struct gm_cbor_reader *reader) GM_MUST_USE;
 
 enum gm_status gm_task_encode(const struct gm_task *task, struct gm_buf *out) GM_MUST_USE;
 /* Strict. On success the task owns its inputs: gm_task_fini. */
 enum gm_status gm_task_decode(struct gm_bytes bytes, struct gm_task *out,
                               struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_task_hash(const struct gm_task *task, struct gm_hash *hash) GM_MUST_USE;
+/* Hashes the task without the version of secure aggregation, as the name of a round requires. */
+enum gm_status gm_task_round_hash(const struct gm_task *task, struct gm_hash *hash) GM_MUST_USE;
 
 /* Kinds and slices agree with the program's inputs. */
 enum gm_status gm_task_check(const struct gm_task *task, const struct gm_program *program,

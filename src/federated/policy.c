@@ -63,9 +63,9 @@ static enum gm_status peers_read(struct gm_site_policy *policy, const json_t *li
 
 static enum gm_status peers_check(const struct gm_site_policy *policy, struct gm_error *err)
 {
-    if (policy->peer_count == 0 && (policy->min_sites > 0 || policy->allow_secagg_v1))
-        return gm_json_fail(policy->doc, policy->min_sites > 0 ? "min_sites" : "allow_secagg_v1",
-                            GM_INVALID, err, "is for secure aggregation, which needs \"peers\"");
+    if (policy->peer_count == 0 && policy->min_sites > 0)
+        return gm_json_fail(policy->doc, "min_sites", GM_INVALID, err,
+                            "is for secure aggregation, which needs \"peers\"");
     if (policy->min_sites > policy->peer_count + 1)
         return gm_json_fail(policy->doc, "min_sites", GM_INVALID, err,
                             "expected at most %zu: this site and its peers",
@@ -157,9 +157,6 @@ static enum gm_status fields_read(struct gm_site_policy *out, struct gm_error *e
          .kind = GM_FIELD_TEXT,
          .offset = offsetof(struct fields, policy.columns.target)},
         COUNT(min_sites, GM_SECAGG_SITES_MIN, GM_SECAGG_SITES_MAX, false),
-        {.name = "allow_secagg_v1",
-         .kind = GM_FIELD_BOOL,
-         .offset = offsetof(struct fields, policy.allow_secagg_v1)},
         NODE(columns),
         NODE(programs),
         NODE(peers),
@@ -179,18 +176,32 @@ static enum gm_status fields_read(struct gm_site_policy *out, struct gm_error *e
     return witness_read(out, read.witness, err);
 }
 
-enum gm_status gm_site_policy_load(const char *path, struct gm_site_policy *out,
-                                   struct gm_error *err)
+static enum gm_status policy_load(const char *path, bool stored, struct gm_site_policy *out,
+                                  struct gm_error *err)
 {
     *out = (struct gm_site_policy){.budget = "people",
                                    .noise = 1,
                                    .people = 1024,
                                    .columns = {.person = "person", .target = "target"}};
     GM_TRY(gm_json_load(path, &out->doc, err));
+    if (stored)
+        (void)json_object_del(out->doc->root, "allow_secagg_v1");
     const enum gm_status status = fields_read(out, err);
     if (status != GM_OK)
         gm_site_policy_fini(out);
     return status;
+}
+
+enum gm_status gm_site_policy_load(const char *path, struct gm_site_policy *out,
+                                   struct gm_error *err)
+{
+    return policy_load(path, false, out, err);
+}
+
+enum gm_status gm_site_policy_load_stored(const char *path, struct gm_site_policy *out,
+                                          struct gm_error *err)
+{
+    return policy_load(path, true, out, err);
 }
 
 void gm_site_policy_fini(struct gm_site_policy *policy)

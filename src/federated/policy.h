@@ -28,9 +28,6 @@ struct gm_site_policy {
         /* The fewest sites that a job must name, or 0 for the default in
            federated/privacy/secagg_rules.c. */
         min_sites;
-    /* Also accept version 1 of secure aggregation. This sets `sum_version` on the dataset's public
-       card when the dataset is added. */
-    bool allow_secagg_v1;
     /* The verifier key of the witness that countersigns the budget log, or NULL. */
     const char *witness;
     const char *checkpoint; /* The file to which the witness writes its signed checkpoint. */
@@ -41,6 +38,9 @@ struct gm_site_policy {
 
 enum gm_status gm_site_policy_load(const char *path, struct gm_site_policy *out,
                                    struct gm_error *err) GM_MUST_USE;
+/* Loads a dataset's own copy of its policy, which may have a field that a new policy must not. */
+enum gm_status gm_site_policy_load_stored(const char *path, struct gm_site_policy *out,
+                                          struct gm_error *err) GM_MUST_USE;
 void gm_site_policy_fini(struct gm_site_policy *policy);
 
 /* gm_site_policy_text writes a one-line summary for buyers: "epsilon 4 at delta 1e-05, ...". */

@@ -161,15 +161,6 @@ void gm_site_close(struct gm_site *site)
     gm_mem_free(site);
 }
 
-void gm_site_old_secagg_warn(const struct gm_site *site, const char *dir, const struct gm_log *log)
-{
-    char text[GM_SITE_WARNING_SIZE];
-    for (size_t i = 0; site != NULL && i < site->set_count; i++) {
-        if (gm_site_dataset_needs_upgrade(&site->sets[i], dir, text))
-            gm_log(log, GM_LOG_WARN, "%s", text);
-    }
-}
-
 struct gm_bytes gm_site_told(const struct gm_site *site)
 {
     return site == NULL ? (struct gm_bytes){NULL, 0} : gm_buf_view(&site->told);

@@ -18,8 +18,6 @@ struct gm_site;
 enum gm_status gm_site_open(const char *dir, struct gm_site **out,
                             struct gm_error *err) GM_MUST_USE;
 void gm_site_close(struct gm_site *site); /* NULL is allowed */
-/* Logs a warning for each dataset that allows version 1 of secure aggregation. */
-void gm_site_old_secagg_warn(const struct gm_site *site, const char *dir, const struct gm_log *log);
 /* Returns the hashes by which tasks refer to the datasets, at most GM_SITE_DATASETS_MAX. */
 const struct gm_hash *gm_site_roots(const struct gm_site *site, size_t *count);
 

@@ -47,9 +47,9 @@ static void dtype_and_shape_format(char *out, size_t size, const struct gm_tenso
 }
 
 static const char text_type[] = "text";
-static const char v2_mark[] = "v2";
+static const char version_mark[] = ":v2";
 
-char *gm_card_text(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card)
+static char *unmarked_text(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card)
 {
     char x[GM_TENSOR_TEXT_CHARS], y[GM_TENSOR_TEXT_CHARS], hex[GM_HASH_HEX_SIZE];
     dtype_and_shape_format(x, sizeof x, &card->x);
@@ -63,11 +63,16 @@ char *gm_card_text(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card)
     }
     (void)snprintf(out, GM_CARD_TEXT_SIZE, "%s:%.100s:%.100s:%" PRIu64 ":%s", card->name, x, y,
                    gm_card_people_count(card), gm_hash_hex(hex, &card->commitment));
-    const size_t length = strlen(out);
-    const bool v2 = card->sum_version == GM_SECAGG_V2;
     if (card->hides)
-        (void)snprintf(out + length, GM_CARD_TEXT_SIZE - length, ":%s%s%s",
-                       gm_key_public_hex(hex, &card->key), v2 ? ":" : "", v2 ? v2_mark : "");
+        gm_text_append(out, GM_CARD_TEXT_SIZE, ":%s", gm_key_public_hex(hex, &card->key));
+    return out;
+}
+
+char *gm_card_text(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card)
+{
+    (void)unmarked_text(out, card);
+    if (card->hides)
+        gm_text_append(out, GM_CARD_TEXT_SIZE, "%s", version_mark);
     return out;
 }
 
@@ -134,8 +139,7 @@ static bool card_read(const char *text, struct gm_card *card)
     char parts[PARTS_MAX][PART_SIZE], again[GM_CARD_TEXT_SIZE];
     uint64_t people;
     const int count = parts_split(text, parts);
-    *card = (struct gm_card){.hides = count > PARTS,
-                             .sum_version = count == PARTS_MAX ? GM_SECAGG_V2 : GM_SECAGG_V1};
+    *card = (struct gm_card){.hides = count > PARTS};
     if (count == 0 || (card->hides && !key_read(parts[PARTS], &card->key)) ||
         !gm_card_name_valid(parts[0]) || !gm_hash_from_hex(&card->commitment, parts[4]) ||
         gm_text_u64("people", parts[3], 1, UINT32_MAX, &people, NULL) != GM_OK)
@@ -150,7 +154,8 @@ static bool card_read(const char *text, struct gm_card *card)
     else
         desc_read(parts[2], people, &card->y);
     return gm_tensor_desc_valid(&card->x) && gm_tensor_desc_valid(&card->y) &&
-           strcmp(gm_card_text(again, card), text) == 0;
+           strcmp(count == PARTS_MAX ? gm_card_text(again, card) : unmarked_text(again, card),
+                  text) == 0;
 }
 
 enum gm_status gm_card_parse(struct gm_card *out, const char *text, struct gm_error *err)
@@ -163,11 +168,15 @@ enum gm_status gm_card_parse(struct gm_card *out, const char *text, struct gm_er
                         text);
 }
 
+bool gm_card_has_version_mark(const char *text)
+{
+    const char *last = strrchr(text, ':');
+    return last != NULL && strcmp(last, version_mark) == 0;
+}
+
 struct gm_hash gm_card_root(const struct gm_card *card)
 {
     char text[GM_CARD_TEXT_SIZE];
-    struct gm_card unmarked = *card;
-    unmarked.sum_version = GM_SECAGG_V1;
-    (void)gm_card_text(text, &unmarked);
+    (void)unmarked_text(text, card);
     return gm_blake3_derive(CONTEXT, text, strlen(text));
 }

@@ -4,9 +4,10 @@
      notes:text:text:800:COMMITMENT
    The fields are the name, a record's type, the number of classes (or a target's type, "f32[3]"),
    the number of people, rounded up, and a hash commitment that only the data's holder can open. If
-   the results are for secure aggregation, the site's public key follows, and then ":v2" if the site
-   refuses version 1 of that protocol. If the records are laid out for an exported model, the
-   commitment begins with the first GM_CARD_LAYOUT_BYTES of that layout's hash. */
+   the results are for secure aggregation, the site's public key follows, and then ":v2", the
+   protocol's version. A stored card may lack that mark, and names the same dataset. If the records
+   are laid out for an exported model, the commitment begins with the first GM_CARD_LAYOUT_BYTES of
+   that layout's hash. */
 #ifndef GM_JOB_CARD_H
 #define GM_JOB_CARD_H
 
@@ -27,8 +28,6 @@ struct gm_card {
     /* The site's public key is set only if `hides` is, which means that it uses secure
        aggregation. */
     struct gm_key_public key;
-    /* This is the oldest version of secure aggregation that the dataset allows. */
-    enum gm_secagg_version sum_version;
 };
 
 bool gm_card_name_valid(const char *name);
@@ -38,7 +37,8 @@ char *gm_card_text(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card);
 char *gm_card_schema(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card);
 enum gm_status gm_card_parse(struct gm_card *out, const char *text,
                              struct gm_error *err) GM_MUST_USE;
-/* Returns the hash by which tasks refer to the dataset. It does not depend on `sum_version`. */
+bool gm_card_has_version_mark(const char *text);
+/* Returns the hash by which tasks refer to the dataset. It does not cover the mark ":v2". */
 struct gm_hash gm_card_root(const struct gm_card *card);
 uint64_t gm_card_people_count(const struct gm_card *card);
 /* Rounds a number of people up to two significant digits, and to a multiple of ten. */

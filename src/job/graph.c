@@ -254,7 +254,7 @@ static uint64_t task_seed(const struct gm_recipe *recipe, struct gm_task_id id)
     if (id.kind == GM_TASK_INIT)
         return recipe->seed;
     /* The sites check that they all ran the same computation, and a program can read its seed. */
-    if (recipe->sum_version == GM_SECAGG_V2 && id.kind == GM_TASK_GRADIENT)
+    if (recipe->keys != NULL && id.kind == GM_TASK_GRADIENT)
         id.level = id.index = 0;
     uint64_t purpose = (uint64_t)id.kind << 48 | (uint64_t)id.level << 32 | id.index;
     struct gm_philox words = gm_philox(recipe->seed, purpose, id.step);
@@ -367,7 +367,6 @@ static enum gm_status sum_fill(const struct gm_recipe *recipe,
 {
     struct gm_task first;
     out->part = part_of(recipe, id);
-    out->version = recipe->sum_version;
     out->own = id.index;
     out->count = recipe->site_count;
     out->keys = gm_mem_new(out->count, sizeof *out->keys);
@@ -380,11 +379,10 @@ static enum gm_status sum_fill(const struct gm_recipe *recipe,
                      recipe->param_count, &first));
     first.sum =
         (struct gm_task_secagg){.part = GM_SECAGG_MASK, .count = out->count, .keys = out->keys};
-    const enum gm_status status = gm_task_hash(&first, &out->round);
+    const enum gm_status status = gm_task_round_hash(&first, &out->round);
     first.sum.keys = NULL; /* the other task's */
     gm_task_fini(&first);
-    if (out->version == GM_SECAGG_V2)
-        out->round = round_of_sites(recipe, &out->round);
+    out->round = round_of_sites(recipe, &out->round);
     return status;
 }
 

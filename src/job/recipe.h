@@ -74,6 +74,9 @@ struct gm_feed {
     const uint8_t *lengths;
 };
 
+/* A stored recipe may have version 1 of secure aggregation. It can be read, but not run. */
+enum gm_secagg_version { GM_SECAGG_V1, GM_SECAGG_V2 };
+
 struct gm_recipe {
     char name[GM_RECIPE_NAME_MAX + 1];
     uint64_t seed;

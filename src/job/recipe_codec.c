@@ -91,7 +91,9 @@ static void sum_put(const struct gm_schema_field *field, const void *record, str
 static enum gm_status sum_read(const struct gm_schema_field *field, void *record,
                                struct gm_cbor_reader *reader)
 {
-    return gm_secagg_version_decode(reader, gm_schema_target(field, record));
+    enum gm_secagg_version *version = gm_schema_target(field, record);
+    *version = GM_SECAGG_V2;
+    return gm_secagg_version_decode(reader);
 }
 
 static const struct gm_schema_type version_type = {version_put, version_read},

@@ -10,9 +10,9 @@ struct gm_tensor_desc gm_secagg_shares_desc(uint32_t sites)
     return gm_tensor_desc_make(GM_DTYPE_F32, 2, dims);
 }
 
-static struct gm_tensor_desc unmask_shares_desc(uint32_t sites, enum gm_secagg_version version)
+static struct gm_tensor_desc unmask_shares_desc(uint32_t sites)
 {
-    const uint64_t dims[2] = {gm_secagg_unmask_row_count(sites, version),
+    const uint64_t dims[2] = {gm_secagg_unmask_row_count(sites),
                               gm_secagg_unmask_row_bytes(sites) / sizeof(float)};
     return gm_tensor_desc_make(GM_DTYPE_F32, 2, dims);
 }
@@ -53,7 +53,7 @@ static void inputs_make(struct gm_builder *builder, const struct gm_program *gra
     const uint32_t sites = sum->count;
     const enum gm_secagg_part part = sum->part;
     const struct gm_tensor_desc shares = gm_secagg_shares_desc(sites);
-    const struct gm_tensor_desc help = unmask_shares_desc(sites, sum->version);
+    const struct gm_tensor_desc help = unmask_shares_desc(sites);
     for (uint32_t i = 0; i < sites && part != GM_SECAGG_MASK; i++) {
         site_input_add(builder, i, "shares", &shares);
         for (uint32_t j = GM_OUTPUT_COUNT; j < gradient->output_count && part == GM_SECAGG_TAKE;
@@ -76,7 +76,7 @@ static void outputs_make(struct gm_builder *builder, const struct gm_program *gr
     const uint64_t one[2] = {1, 1};
     const struct gm_tensor_desc single = gm_tensor_desc_make(GM_DTYPE_F32, 2, one);
     const struct gm_tensor_desc shares = gm_secagg_shares_desc(sites);
-    const struct gm_tensor_desc help = unmask_shares_desc(sites, sum->version);
+    const struct gm_tensor_desc help = unmask_shares_desc(sites);
     if (part == GM_SECAGG_HELP) {
         gm_builder_output(builder, "help", zeros_node_add(builder, &help));
         return;
@@ -107,12 +107,20 @@ enum gm_status gm_secagg_program(const struct gm_program *gradient,
     return gm_builder_finish(builder, out, err);
 }
 
+enum gm_status gm_secagg_version_check(const struct gm_recipe *recipe, struct gm_error *err)
+{
+    if (recipe->keys == NULL || recipe->sum_version == GM_SECAGG_V2)
+        return GM_OK;
+    return gm_error_set(err, GM_REFUSED,
+                        "it has version 1 of secure aggregation, in which a broker can unmask a "
+                        "site; submit its job file again, which gives version 2");
+}
+
 enum gm_status gm_secagg_programs(const struct gm_recipe *recipe,
                                   struct gm_recipe_programs *programs, struct gm_error *err)
 {
     for (int part = GM_SECAGG_MASK; part <= GM_SECAGG_TAKE && recipe->keys != NULL; part++) {
         const struct gm_task_secagg sum = {.part = (enum gm_secagg_part)part,
-                                           .version = recipe->sum_version,
                                            .count = recipe->site_count};
         GM_TRY(gm_secagg_program(programs->gradient, &sum, &programs->sum[part], err));
     }

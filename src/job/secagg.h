@@ -24,10 +24,11 @@ static inline uint32_t gm_secagg_threshold(uint32_t sites)
 
 /* Returns the shape of the "shares" tensor, which has one row of raw bytes for each site. */
 struct gm_tensor_desc gm_secagg_shares_desc(uint32_t sites);
-/* Version 2 has two more rows, for the consistency check (federated/privacy/secagg_view.h). */
-static inline uint32_t gm_secagg_unmask_row_count(uint32_t sites, enum gm_secagg_version version)
+/* The "help" tensor has a row for each site, and two for the consistency check
+   (federated/privacy/secagg_view.h). */
+static inline uint32_t gm_secagg_unmask_row_count(uint32_t sites)
 {
-    return version == GM_SECAGG_V1 ? sites : sites + 2;
+    return sites + 2;
 }
 /* The functions below give row sizes. A "help" row has one secret share for each site. A "shares"
    row has as many, encrypted and authenticated for one site, followed by the hash of a secret. */
@@ -45,10 +46,13 @@ static inline size_t gm_secagg_shares_bytes(uint32_t sites)
     return gm_secagg_sealed_bytes(sites) + GM_HASH_SIZE;
 }
 
-/* Builds the program for the part of the protocol, the version and the number of sites in `sum`. */
+/* Builds the program for the part of the protocol and the number of sites in `sum`. */
 enum gm_status gm_secagg_program(const struct gm_program *gradient,
                                  const struct gm_task_secagg *sum, struct gm_program **out,
                                  struct gm_error *err) GM_MUST_USE;
+/* Refuses a recipe whose version of secure aggregation cannot be run. */
+enum gm_status gm_secagg_version_check(const struct gm_recipe *recipe,
+                                       struct gm_error *err) GM_MUST_USE;
 /* Builds the programs of all three parts, if the recipe uses secure aggregation. */
 enum gm_status gm_secagg_programs(const struct gm_recipe *recipe,
                                   struct gm_recipe_programs *programs,

@@ -20,7 +20,7 @@ site_add() { # SITE PEER PEER
 
 site_add 1 2 2 2>&1 | grep -q 'at least 2 other sites, found 1' || fail "one peer counts twice"
 site_add 1 2 1 2>&1 | grep -q 'at least 2 other sites, found 1' || fail "a site is its own peer"
-"$gradmill" data upgrade table --dir "$dir/typo" 2>&1 | grep -q 'no dataset "table"' || fail "the cause is not named"
+"$gradmill" data remove table --dir "$dir/typo" 2>&1 | grep -q 'no dataset "table"' || fail "the cause is not named"
 [ ! -e "$dir/typo" ] || fail "a mistyped folder was created"
 sets=$({ site_add 1 2 3 && site_add 2 1 3 && site_add 3 1 2; } | sed 's/.*"card":\("[^"]*"\).*/\1/' | paste -sd,)
 

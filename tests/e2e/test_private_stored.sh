@@ -1,7 +1,7 @@
 #!/bin/sh
-# Resumes federated jobs with secure aggregation that earlier releases stored halfway. They must
-# give the same weights as under those releases. A dataset that allows version 1 of the protocol
-# causes a warning, and upgrading it keeps its privacy budget.
+# Opens federated jobs with secure aggregation that earlier releases stored halfway. One of version 2
+# must go on to the same weights as under its release. One of version 1 must end and keep its weights,
+# and its job file must then run under version 2, on the same datasets and their remaining budgets.
 #
 #   test_private_stored.sh GRADMILL
 #   test_private_stored.sh GRADMILL --make NAME     writes tests/stored/NAME.txz with that release
@@ -63,10 +63,14 @@ sample_make() {
 shown() { "$gradmill" data show --dir "$dir/site1" "$@"; }
 spent() { shown --json 2>/dev/null | number_field "$1"; }
 
-sample_resume() {
+sample_unpack() {
     (cd "$dir" && rm -rf broker house site? fetched ./*.log)
     tar -xJf "$here/../stored/$1.txz" -C "$dir" --no-same-owner
     job=$(cat "$dir/job.txt")
+}
+
+sample_resume() {
+    sample_unpack "$1"
     all_start
     job_wait
     market_fetch
@@ -81,34 +85,31 @@ if [ "${2:-}" = --make ]; then
 fi
 
 sample_resume secagg2
-! grep -q 'data upgrade' "$dir/site1.log" || fail "version 2 warns"
 all_stop
 
-sample_resume secagg1
-grep -q 'gradmill data upgrade table --dir' "$dir/site1.log" || fail "the worker does not warn"
-shown | grep -q 'gradmill data upgrade table --dir' || fail "data show does not warn"
-finish TERM site1
-before=$(shown --json 2>/dev/null)
-old_line=$(echo "$before" | text_field card)
-"$gradmill" data upgrade table --dir "$dir/site1" >/dev/null || fail "no upgrade"
-[ "$(shown --json 2>&1 | sed 's/:v2"/"/; s/_v1":false/_v1":true/')" = "$before" ] || fail "the upgrade changed more than the line: $(shown)"
-shown --json | grep -q '"allows_secagg_v1":false' || fail "it still allows version 1"
-worker_start site1
+# The stored datasets open as version 2, even with a policy that allows version 1.
+sample_unpack secagg1
+sed -i 's/{/{ "allow_secagg_v1": true,/' "$dir/site1/private/sets/table/policy.json"
+card=$(shown --json | text_field card)
+grep -qF "\"${card%:v2}\"" "$dir/job.json" || fail "the dataset has another card: $card"
+[ "$card" != "${card%:v2}" ] || fail "the card lacks the protocol's version: $card"
+spent_before=$(spent budget_steps)
+[ "$spent_before" -ge 2 ] || fail "the spent budget was lost"
+[ "$(spent steps)" = "$spent_before" ] || fail "the dataset has another root"
 
-# The old job file asks for version 1 of secure aggregation, which the site now refuses with a
-# reason.
-job_submit job
-says_why() { ask status "$job" | grep -q 'refuses version 1 of secure aggregation'; }
-until_true says_why
-ask cancel "$job" >/dev/null || fail "the job cannot be cancelled"
-[ "$(spent budget_steps)" = 12 ] || fail "a refusal cost something"
+all_start
+until_true job_over
+[ "$state" = failed ] || fail "the job of version 1 is $state"
+job_at 2 || fail "the job of version 1 has lost its steps"
+ask fetch "$job" --job "$dir/job.json" --out "$dir/last" >"$dir/fetch.log" 2>&1 || fail "its last weights were not fetched"
+"$gradmill" verify "$dir/last" >"$dir/verify.log" 2>&1 || fail "its result does not verify"
+ask fetch "$job" --state --out "$dir/way" >"$dir/fetch.log" 2>&1 || fail "its state was not fetched"
+! ask submit --state "$dir/way" >"$dir/submit.log" 2>&1 || fail "the broker took a job of version 1"
+tr -s '\n ' ' ' <"$dir/submit.log" | grep -q 'version 1 of secure aggregation' || fail "the refusal gives no reason"
+[ "$(spent budget_steps)" = "$spent_before" ] || fail "a site has worked for the job of version 1"
+say "ok: secagg1 has ended, and keeps its weights"
 
-# Adding ":v2" to that site's line makes the job use version 2, which the other two sites already
-# allow.
-finish TERM site1
-worker_start site1
-sed -i "s/${old_line##*:}/&:v2/" "$dir/job.json"
 job_submit job
 job_wait
-[ "$(spent budget_steps)" = 24 ] || fail "$(spent budget_steps) steps were paid for in all"
-say "ok: the upgrade ends version 1 and keeps the budget"
+[ "$(spent budget_steps)" = $((spent_before + 12)) ] || fail "$(spent budget_steps) steps were paid for in all"
+say "ok: its unchanged job file runs, and adds to the spent budget"

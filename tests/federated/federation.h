@@ -7,8 +7,6 @@
 
 enum { SITES = 3, PEOPLE = 10, EVERYBODY = 7 };
 
-#define ALLOW_V1 ", \"allow_secagg_v1\": true"
-
 struct federation {
     struct gm_folder folder;
     char cards[SITES][GM_CARD_TEXT_SIZE];

@@ -14,7 +14,6 @@
 enum { SITES = 7, LEFT_MOST = 2, NUMBERS = 101 };
 
 struct group {
-    enum gm_secagg_version version;
     struct gm_key keys[SITES];
     struct gm_key_public public_keys[SITES];
     uint32_t numbers[SITES][NUMBERS], hidden[SITES][NUMBERS];
@@ -23,23 +22,19 @@ struct group {
 
 static struct gm_task_secagg secagg_params_of(struct group *group, uint32_t own, uint8_t round)
 {
-    return (struct gm_task_secagg){.version = group->version,
-                                   .own = own,
-                                   .round = {{round}},
-                                   .count = SITES,
-                                   .keys = group->public_keys};
+    return (struct gm_task_secagg){
+        .own = own, .round = {{round}}, .count = SITES, .keys = group->public_keys};
 }
 
-static void group_open(struct group *group, enum gm_secagg_version version)
+static void group_open(struct group *group)
 {
-    group->version = version;
     for (uint32_t i = 0; i < SITES; i++) {
         const uint8_t seed[GM_KEY_SIZE] = {1, (uint8_t)i};
         gm_key_from_seed(&group->keys[i], seed);
         group->public_keys[i] = group->keys[i].public_key;
         group->shares[i] = calloc(SITES, gm_secagg_shares_bytes(SITES));
         group->help[i] =
-            calloc(gm_secagg_unmask_row_count(SITES, version), gm_secagg_unmask_row_bytes(SITES));
+            calloc(gm_secagg_unmask_row_count(SITES), gm_secagg_unmask_row_bytes(SITES));
         for (uint32_t j = 0; j < NUMBERS; j++)
             group->numbers[i][j] = i * 1000003u - j * j * 65537u;
     }
@@ -73,8 +68,7 @@ static void group_shares_reveal(struct group *group, unsigned helps, uint8_t rou
     for (uint32_t i = 0; i < SITES; i++) {
         const struct gm_task_secagg sum = secagg_params_of(group, i, round);
         memset(group->help[i], 0,
-               gm_secagg_unmask_row_count(SITES, group->version) *
-                   gm_secagg_unmask_row_bytes(SITES));
+               gm_secagg_unmask_row_count(SITES) * gm_secagg_unmask_row_bytes(SITES));
         if (helps >> i & 1)
             cr_assert_eq(gm_secagg_shares_reveal(&sum, &group->keys[i],
                                                  (const uint8_t *const *)group->shares,
@@ -107,11 +101,11 @@ static int dropout_count(unsigned there)
     return SITES - __builtin_popcount(there);
 }
 
-static void dropouts_check(enum gm_secagg_version version)
+Test(site_sum, any_third_may_leave_at_any_time)
 {
     const unsigned all = (1U << SITES) - 1;
     struct group group;
-    group_open(&group, version);
+    group_open(&group);
     for (unsigned came = 0; came <= all; came++) {
         if (dropout_count(came) > LEFT_MOST)
             continue;
@@ -128,55 +122,16 @@ static void dropouts_check(enum gm_secagg_version version)
     group_close(&group);
 }
 
-Test(site_sum, any_third_may_leave_at_any_time)
-{
-    dropouts_check(GM_SECAGG_V2);
-}
-
-Test(site_sum, any_third_may_leave_in_version_1)
-{
-    dropouts_check(GM_SECAGG_V1);
-}
-
 Test(site_sum, of_too_few_nobody_says_anything)
 {
     struct group group;
     struct gm_error err = {0};
-    group_open(&group, GM_SECAGG_V2);
+    group_open(&group);
     const struct gm_task_secagg sum = secagg_params_of(&group, 0, 1);
     group_mask(&group, 0x0f, 1);
     cr_assert_eq(gm_secagg_shares_reveal(&sum, &group.keys[0], (const uint8_t *const *)group.shares,
                                          group.help[0], &err),
                  GM_REFUSED);
-    group_close(&group);
-}
-
-Test(site_sum, what_was_changed_is_noticed)
-{
-    const unsigned all = (1U << SITES) - 1;
-    const size_t row = gm_secagg_shares_bytes(SITES);
-    static const uint8_t zeros[GM_SECAGG_SECRET_BYTES];
-    struct group group;
-    group_open(&group, GM_SECAGG_V1);
-    /* A share is corrupted in transit. Its receiver reveals nothing for it, and the other sites'
-       shares suffice. */
-    group_mask(&group, all, 1);
-    group.shares[2][4 * row + 5] ^= 1;
-    group_shares_reveal(&group, all, 1);
-    cr_assert_eq(
-        memcmp(group.help[4] + 2 * gm_secagg_unmask_row_bytes(SITES) + (size_t)2 * sizeof zeros,
-               zeros, sizeof zeros),
-        0);
-    cr_assert(group_unmask(&group, all));
-    /* A site corrupts a share that it reveals, so unmasking must fail. */
-    group.help[1][gm_secagg_unmask_row_bytes(SITES) + GM_SECAGG_SECRET_BYTES] ^= 1;
-    cr_assert(!group_unmask(&group, all));
-    /* Shares that are replayed from another round are not accepted. */
-    group_shares_reveal(&group, all, 2);
-    for (uint32_t i = 0; i < SITES; i++)
-        cr_assert_eq(
-            memcmp(group.help[0] + i * gm_secagg_unmask_row_bytes(SITES), zeros, sizeof zeros), 0);
-    cr_assert(!group_unmask(&group, all));
     group_close(&group);
 }
 
@@ -187,7 +142,7 @@ Test(site_sum, help_says_one_thing_or_the_other)
     const unsigned came = 0x5f;
     static const uint8_t zeros[GM_SECAGG_SECRET_BYTES];
     struct group group;
-    group_open(&group, GM_SECAGG_V2);
+    group_open(&group);
     group_mask(&group, came, 1);
     group_shares_reveal(&group, came, 1);
     const struct gm_task_secagg sum = secagg_params_of(&group, 0, 1);
@@ -203,11 +158,11 @@ Test(site_sum, help_says_one_thing_or_the_other)
     group_close(&group);
 }
 
-Test(site_sum, version_2_notices_what_was_changed)
+Test(site_sum, what_was_changed_is_noticed)
 {
     const unsigned all = (1U << SITES) - 1;
     struct group group;
-    group_open(&group, GM_SECAGG_V2);
+    group_open(&group);
     /* An encrypted share is corrupted in transit, and the other sites' shares suffice. */
     group_mask(&group, all, 1);
     group.shares[2][4 * gm_secagg_shares_bytes(SITES) + 5] ^= 1;
@@ -231,7 +186,7 @@ Test(site_sum, version_2_notices_what_was_changed)
 /* Returns how many self-masks the first five sites reveal, when only the fifth is told that the
    sites in `dropped` dropped out. A broker that can combine shares from such inconsistent views can
    also unmask sums of fewer sites than the threshold. */
-static int self_masks_revealed(enum gm_secagg_version version, unsigned dropped)
+static int self_masks_revealed(unsigned dropped)
 {
     enum { LEAST = SITES - LEFT_MOST, SECRET = GM_SECAGG_SECRET_BYTES };
     static const uint8_t numbers[LEAST] = {1, 2, 3, 4, 5};
@@ -239,7 +194,7 @@ static int self_masks_revealed(enum gm_secagg_version version, unsigned dropped)
     uint8_t shares[LEAST][SECRET], seed[SECRET];
     struct group group;
     int revealed = 0;
-    group_open(&group, version);
+    group_open(&group);
     group_mask(&group, all, 1);
     group_shares_reveal(&group, 0x0f, 1);
     group_mask(&group, all & ~dropped, 1);
@@ -248,7 +203,7 @@ static int self_masks_revealed(enum gm_secagg_version version, unsigned dropped)
                                          (const uint8_t *const *)group.shares, group.help[sum.own],
                                          NULL),
                  GM_OK);
-    for (int unlocked = 0; unlocked <= (version == GM_SECAGG_V2); unlocked++) {
+    for (int unlocked = 0; unlocked <= 1; unlocked++) {
         cr_assert(!unlocked || gm_secagg_view_unlock(&sum, group.help));
         for (uint32_t i = 0; i < LEAST; i++) {
             const uint8_t own[GM_STREAM_KEY_BYTES] = {1, (uint8_t)i}; /* as in group_mask */
@@ -271,22 +226,21 @@ static int self_masks_revealed(enum gm_secagg_version version, unsigned dropped)
 
 Test(site_sum, help_for_different_dropouts_cannot_be_combined)
 {
-    cr_assert_eq(self_masks_revealed(GM_SECAGG_V1, 0x40), 5);
-    cr_assert_eq(self_masks_revealed(GM_SECAGG_V2, 0), 5);
-    cr_assert_eq(self_masks_revealed(GM_SECAGG_V2, 0x40), 0);
+    cr_assert_eq(self_masks_revealed(0), 5);
+    cr_assert_eq(self_masks_revealed(0x40), 0);
 }
 
-/* A peer that still allows version 1 reveals its mask seed for any round that the broker names. */
-Test(site_sum, version_1_gives_away_no_secret_of_version_2)
+/* A broker may know the seed of the sites' pair for any round, if their keys served in version 1.
+ */
+Test(site_sum, a_mask_does_not_come_from_the_seed_of_the_pair)
 {
-    struct gm_pair old, now;
+    struct gm_pair known, mask;
     struct group group;
-    group_open(&group, GM_SECAGG_V1);
-    struct gm_task_secagg sum = secagg_params_of(&group, 0, 1);
-    cr_assert(gm_secagg_mask_seed(&sum, &group.keys[0], 1, &old));
-    sum.version = GM_SECAGG_V2;
-    cr_assert(gm_secagg_mask_seed(&sum, &group.keys[0], 1, &now));
-    cr_assert_neq(memcmp(old.seed, now.seed, sizeof old.seed), 0);
+    group_open(&group);
+    const struct gm_task_secagg sum = secagg_params_of(&group, 0, 1);
+    cr_assert(gm_pair_make(&known, &group.keys[0], &group.public_keys[1], &sum.round));
+    cr_assert(gm_secagg_mask_seed(&sum, &group.keys[0], 1, &mask));
+    cr_assert_neq(memcmp(known.seed, mask.seed, sizeof known.seed), 0);
     group_close(&group);
 }
 
@@ -295,7 +249,7 @@ Test(site_sum, a_seal_names_its_sender_and_its_receiver)
     static const uint8_t print[GM_HASH_SIZE] = {7};
     struct gm_pair sent, received, reflected;
     struct group group;
-    group_open(&group, GM_SECAGG_V2);
+    group_open(&group);
     const struct gm_task_secagg first = secagg_params_of(&group, 0, 1),
                                 second = secagg_params_of(&group, 1, 1);
     cr_assert(gm_secagg_seal_key(&first, &group.keys[0], 0, 1, print, &sent));

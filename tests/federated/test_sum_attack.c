@@ -5,7 +5,7 @@
 #include "federated/privacy/secagg.h"
 #include "gm_test.h"
 #include "job/secagg.h"
-#include "trust/shamir.h"
+#include "trust/blake3/blake3.h"
 
 enum { SECRET = GM_SECAGG_SECRET_BYTES, SEALED = SITES * SECRET + GM_SECAGG_SEAL_BYTES };
 
@@ -25,16 +25,14 @@ static struct gm_hash share_rows_store(struct federation *f, struct row rows[sta
 }
 
 /* Asks `helper` for its unmasking shares with the same keys in another order: the victim is at
-   index `place`, the next site has dropped out, and the last has a forged result. The helper
-   mistakes the victim's seed number `place` for a self-mask and the next for a mask shared with a
-   dropout, and reveals its share of both. */
+   index `place`, the next site has dropped out, and the last has a forged result. A helper that
+   answered would mistake the victim's seed number `place` for a self-mask and the next for a mask
+   shared with a dropout, and reveal its share of both. */
 static enum gm_status reordered_shares_request(struct federation *f, uint32_t victim,
-                                               uint32_t helper, uint32_t place,
-                                               uint8_t out[static SITES * SECRET])
+                                               uint32_t helper, uint32_t place)
 {
     const uint32_t turn = (place + SITES - victim) % SITES, last = (place + 2) % SITES;
     struct row real[SITES], forged[SITES][SITES] = {0};
-    uint8_t help[SITES + 2][SITES * SECRET];
     struct gm_task task = federation_task(f, 0, 1, helper);
     federation_outputs_read(f, f->hidden[victim].outputs, 1, real, sizeof real);
     task.sum.own = (helper + turn) % SITES;
@@ -45,98 +43,24 @@ static enum gm_status reordered_shares_request(struct federation *f, uint32_t vi
         task.sum.keys[(i + turn) % SITES] = f->house.job.recipe.keys[i];
         task.inputs[i].root = share_rows_store(f, forged[i]);
     }
-    const size_t size_bytes = gm_secagg_unmask_row_count(SITES, task.sum.version) * sizeof help[0];
-    GM_TRY(federation_task_run(f, f->sites[helper], task, &f->help[helper]));
-    federation_outputs_read(f, f->help[helper].outputs, 1, help, size_bytes);
-    memcpy(out, help[place], sizeof help[place]);
-    return GM_OK;
+    return federation_task_run(f, f->sites[helper], task, &f->help[helper]);
 }
 
-static void mask_remove(uint32_t numbers[static WEIGHTS], const uint8_t *seed, bool was_added)
+/* If the three sites answered, the broker would have two shares of each of the victim's three
+   seeds, which is the threshold. */
+Test(site_sum_attack, no_site_helps_with_keys_in_another_order)
 {
-    struct gm_stream stream;
-    uint64_t word = 0;
-    gm_stream_init(&stream, seed);
-    for (int i = 0; i < WEIGHTS; i++) {
-        word = i % 2 == 0 ? gm_stream_u64(&stream) : word >> 32;
-        numbers[i] -= was_added ? (uint32_t)word : -(uint32_t)word;
-    }
-}
-
-/* Three helpers give two shares of each of the victim's three seeds, which is the threshold.
-   Returns how many helpers answered; if all did, `out` is the victim's result. */
-static uint32_t victim_unmask(struct federation *f, uint32_t victim, uint32_t out[static WEIGHTS])
-{
-    const struct gm_task_result *hidden = &f->hidden[victim];
-    uint8_t said[SITES][SITES * SECRET];
-    uint32_t answered = 0;
-    for (uint32_t place = 0; place < SITES; place++)
-        answered += reordered_shares_request(f, victim, place, place, said[place]) == GM_OK;
-    federation_outputs_read(f, hidden->outputs + GM_OUTPUT_GRADIENTS,
-                            hidden->output_count - GM_OUTPUT_GRADIENTS, out, WEIGHTS * sizeof *out);
-    for (uint32_t i = 0; i < SITES && answered == SITES; i++) {
-        const uint32_t before = (i + SITES - 1) % SITES;
-        const uint8_t numbers[2] = {(uint8_t)(i + 1), (uint8_t)(before + 1)};
-        uint8_t shares[2 * SECRET], seed[SECRET];
-        memcpy(shares, said[i] + (size_t)i * SECRET, SECRET);
-        memcpy(shares + SECRET, said[before] + (size_t)i * SECRET, SECRET);
-        gm_shamir_combine(shares, numbers, 2, seed);
-        mask_remove(out, seed, i >= victim);
-    }
-    return answered;
-}
-
-/* Makes the sites forget that they have helped to unmask a round. Only the check of the attack's
-   outcome uses this, never the attack itself. */
-static void history_erase(struct federation *f, uint32_t time)
-{
-    char name[32];
-    (void)snprintf(name, sizeof name, "erased%u", time);
-    for (int i = 0; i < SITES; i++)
-        cr_assert_eq(rename(federation_path(f, i, "budgets"), federation_path(f, i, name)), 0);
-    federation_restart(f);
-}
-
-/* The recovered numbers must be the sites' real results, since their sum equals the honest sum bit
-   for bit. */
-Test(site_sum_attack, in_version_1_the_broker_alone_unmasks_any_site)
-{
-    uint32_t results[SITES][WEIGHTS] = {0};
-    float honest[WEIGHTS] = {0};
-    struct federation f;
-    federation_open(&f, ALLOW_V1);
-    federation_level_run(&f, 0, 0, EVERYBODY);
-    for (uint32_t victim = 0; victim < SITES; victim++) {
-        cr_assert_eq(victim_unmask(&f, victim, results[victim]), SITES, "%s", f.err.text);
-        history_erase(&f, victim);
-    }
-    federation_level_run(&f, 0, 1, EVERYBODY);
-    cr_assert_eq(federation_sum(&f, 0, honest), SITES * PEOPLE);
-    struct gm_task task = federation_task(&f, 0, 0, 0);
-    const double unit = gm_secagg_fixed_point_unit(&task);
-    for (int i = 0; i < WEIGHTS; i++) {
-        const uint32_t sum = results[0][i] + results[1][i] + results[2][i];
-        cr_assert_eq((float)((int32_t)sum * unit), honest[i]);
-        cr_assert_lt(abs((int32_t)results[0][i]) * unit, PEOPLE + 8, "still masked");
-    }
-    gm_task_fini(&task);
-    federation_close(&f);
-}
-
-Test(site_sum_attack, in_version_2_no_site_answers_that_attack)
-{
-    uint32_t result[WEIGHTS];
     float honest[WEIGHTS];
     struct federation f;
     federation_open(&f, "");
     federation_level_run(&f, 0, 0, EVERYBODY);
     for (uint32_t victim = 0; victim < SITES; victim++) {
-        cr_assert_eq(victim_unmask(&f, victim, result), 0);
+        for (uint32_t place = 0; place < SITES; place++)
+            cr_assert_eq(reordered_shares_request(&f, victim, place, place), GM_REFUSED);
         /* The forged result is not the only reason for the refusal: the victim's real encrypted
            shares do not decrypt either. */
         const uint32_t other = (victim + 1) % SITES;
-        uint8_t said[SITES * SECRET];
-        cr_assert_eq(reordered_shares_request(&f, victim, other, other, said), GM_REFUSED);
+        cr_assert_eq(reordered_shares_request(&f, victim, other, other), GM_REFUSED);
         cr_assert_not_null(strstr(f.err.text, "only 0 of 3 results"), "%s", f.err.text);
     }
     federation_level_run(&f, 0, 1, EVERYBODY);
@@ -144,16 +68,32 @@ Test(site_sum_attack, in_version_2_no_site_answers_that_attack)
     federation_close(&f);
 }
 
+/* Version 1 of a task is the same without the number that ends it. */
 Test(site_sum_attack, the_broker_cannot_talk_a_site_down_to_version_1)
 {
+    enum { CBOR_ARRAY = 0x80, SUM_BYTES = 3 + 2 + GM_HASH_SIZE + 2 + SITES * GM_KEY_SIZE + 1 };
     struct federation f;
     federation_open(&f, "");
     federation_level_run(&f, 0, 0, EVERYBODY);
     for (uint32_t level = 0; level < 2; level++) {
-        struct gm_task task = federation_task(&f, 0, level, 0);
-        task.sum.version = GM_SECAGG_V1;
-        cr_assert_eq(federation_task_run(&f, f.sites[0], task, &f.help[0]), GM_REFUSED);
-        cr_assert_not_null(strstr(f.err.text, "refuses version 1"), "%s", f.err.text);
+        struct gm_task task = federation_task(&f, 0, level, 0), read;
+        struct gm_hash unversioned;
+        struct gm_buf bytes;
+        gm_buf_init(&bytes, GM_TASK_ENCODED_MAX);
+        cr_assert_eq(gm_task_encode(&task, &bytes), GM_OK);
+        cr_assert_eq(gm_task_decode(gm_buf_view(&bytes), &read, &f.err), GM_OK);
+        gm_task_fini(&read);
+        bytes.data[bytes.size_bytes - 1] = 1;
+        cr_assert_eq(gm_task_decode(gm_buf_view(&bytes), &read, &f.err), GM_UNSUPPORTED);
+        bytes.data[bytes.size_bytes - SUM_BYTES] = CBOR_ARRAY + 4;
+        bytes.size_bytes--;
+        const struct gm_hash hash = gm_blake3(bytes.data, bytes.size_bytes);
+        cr_assert_eq(gm_task_round_hash(&task, &unversioned), GM_OK);
+        cr_assert(gm_hash_equal(&hash, &unversioned));
+        cr_assert_neq(gm_task_decode(gm_buf_view(&bytes), &read, &f.err), GM_OK);
+        cr_assert_not_null(strstr(f.err.text, "secure aggregation version"), "%s", f.err.text);
+        gm_buf_fini(&bytes);
+        gm_task_fini(&task);
     }
     federation_close(&f);
 }
@@ -222,14 +162,10 @@ static uint32_t falsified_round_run(struct federation *f, uint32_t step, enum li
 
 Test(site_sum_attack, sites_that_were_given_different_tasks_make_no_sum)
 {
-    struct federation old, now;
-    federation_open(&old, ALLOW_V1);
-    federation_open(&now, "");
-    for (uint32_t lie = LIE_NONE; lie < LIE_COUNT; lie++) {
-        cr_assert_eq(falsified_round_run(&old, lie, (enum lie)lie), SITES * PEOPLE, "lie %u", lie);
-        cr_assert_eq(falsified_round_run(&now, lie, (enum lie)lie),
+    struct federation f;
+    federation_open(&f, "");
+    for (uint32_t lie = LIE_NONE; lie < LIE_COUNT; lie++)
+        cr_assert_eq(falsified_round_run(&f, lie, (enum lie)lie),
                      lie == LIE_NONE ? SITES * PEOPLE : 0, "lie %u", lie);
-    }
-    federation_close(&old);
-    federation_close(&now);
+    federation_close(&f);
 }

@@ -39,12 +39,12 @@ static struct gm_task task_with_dataset(struct gm_task task, const char *text)
     return task;
 }
 
-static void sums_check(const char *policy, enum gm_secagg_version version)
+Test(site_sum_run, the_house_sees_the_sum_of_those_who_came)
 {
     struct federation f;
     float largest;
-    federation_open(&f, policy);
-    cr_assert_eq(f.house.job.recipe.sum_version, version);
+    federation_open(&f, "");
+    cr_assert_eq(f.house.job.recipe.sum_version, GM_SECAGG_V2);
     /* This bounds two local steps at learning rate 0.5, with at most 1 per person and noise of
        deviation 1. A sum that is still masked would be a thousand times as large. */
     const float most = 0.5f * 2 * SITES * (PEOPLE + 8);
@@ -67,22 +67,12 @@ static void sums_check(const char *policy, enum gm_secagg_version version)
     federation_close(&f);
 }
 
-Test(site_sum_run, the_house_sees_the_sum_of_those_who_came)
-{
-    sums_check("", GM_SECAGG_V2);
-}
-
-Test(site_sum_run, version_1_works_where_all_policies_allow_it)
-{
-    sums_check(ALLOW_V1, GM_SECAGG_V1);
-}
-
-static void single_unmasking_check(const char *policy)
+Test(site_sum_run, a_key_helps_with_one_sum_of_a_round)
 {
     static const char why[] = "helped to unmask another sum";
-    char other[GM_CARD_TEXT_SIZE], more[128];
+    char other[GM_CARD_TEXT_SIZE];
     struct federation f;
-    federation_open(&f, policy);
+    federation_open(&f, "");
     federation_level_run(&f, 0, 0, EVERYBODY);
     federation_level_run(&f, 0, 1, 1);
     const struct gm_hash first = f.help[0].outputs_root;
@@ -95,8 +85,7 @@ static void single_unmasking_check(const char *policy)
     federation_level_run(&f, 0, 0, 3);
     task_refusal_expect(&f, 0, federation_task(&f, 0, 1, 0), why);
     /* The site still refuses after a restart, and for a dataset with another privacy budget. */
-    (void)snprintf(more, sizeof more, "%s, \"budget\": \"other\"", policy);
-    federation_dataset_add(&f, 0, "b", 0, more, other);
+    federation_dataset_add(&f, 0, "b", 0, ", \"budget\": \"other\"", other);
     federation_restart(&f);
     task_refusal_expect(&f, 0, federation_task(&f, 0, 1, 0), why);
     task_refusal_expect(&f, 0, task_with_dataset(federation_task(&f, 0, 1, 0), other), why);
@@ -106,12 +95,6 @@ static void single_unmasking_check(const char *policy)
     task_refusal_expect(&f, 0, task_with_dataset(federation_task(&f, 0, 1, 0), other), why);
     federation_level_run(&f, 0, 1, 2);
     federation_close(&f);
-}
-
-Test(site_sum_run, a_key_helps_with_one_sum_of_a_round)
-{
-    single_unmasking_check("");
-    single_unmasking_check(ALLOW_V1);
 }
 
 /* Makes the first site's budget "other" look rolled back: its witness has signed a log entry that
@@ -167,7 +150,7 @@ Test(site_sum_run, a_policy_that_cannot_be_met_is_refused)
 {
     static const char *const cases[][2] = {
         {"\"min_sites\": 3", "needs \"peers\""},
-        {"\"allow_secagg_v1\": true", "needs \"peers\""},
+        {"\"allow_secagg_v1\": true", "allow_secagg_v1"},
         {"\"min_sites\": 2", "3 to 64"},
         {"\"min_sites\": 4", "at most 3"},
     };
@@ -183,7 +166,7 @@ Test(site_sum_run, a_policy_that_cannot_be_met_is_refused)
     (void)snprintf(peers, sizeof peers, ", \"peers\": [\"%s\", \"%s\"]", hex, hex);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         (void)snprintf(text, sizeof text, "{\"epsilon\": 1, \"delta\": 1e-5, %s%s}", cases[i][0],
-                       i < 2 ? "" : peers);
+                       i == 0 ? "" : peers);
         gm_folder_write(&folder, "policy.json", text, strlen(text));
         cr_assert_neq(gm_site_policy_load(gm_folder_path(&folder, "policy.json"), &policy, &err),
                       GM_OK);
@@ -210,12 +193,12 @@ Test(site_sum_run, a_job_runs_again_after_a_site_has_added_its_data_anew)
     federation_close(&f);
 }
 
-static void bad_peer_refusals_check(const char *policy)
+Test(site_sum_run, nothing_leaves_but_for_distinct_peers_of_the_policy)
 {
     const uint8_t seed[GM_KEY_SIZE] = {99};
     struct federation f;
     struct gm_key stranger;
-    federation_open(&f, policy);
+    federation_open(&f, "");
     gm_key_from_seed(&stranger, seed);
     federation_level_run(&f, 0, 0, 6);
     for (uint32_t level = 0; level < 2; level++) {
@@ -234,12 +217,6 @@ static void bad_peer_refusals_check(const char *policy)
     task_refusal_expect(&f, 0, plain, "its results are for secure aggregation");
     cr_assert_eq(f.sites[0]->budgets[0].ledger.count, 0);
     federation_close(&f);
-}
-
-Test(site_sum_run, nothing_leaves_but_for_distinct_peers_of_the_policy)
-{
-    bad_peer_refusals_check("");
-    bad_peer_refusals_check(ALLOW_V1);
 }
 
 Test(site_sum_run, the_broker_cannot_pick_a_few_of_many_peers)
@@ -269,27 +246,21 @@ Test(site_sum_run, the_broker_cannot_pick_a_few_of_many_peers)
     federation_close(&f);
 }
 
-Test(site_sum_run, an_upgrade_ends_version_1_and_gives_nothing_back)
+Test(site_sum_run, a_card_without_its_mark_names_the_same_dataset)
 {
-    char warning[GM_SITE_WARNING_SIZE];
+    char text[GM_CARD_TEXT_SIZE], again[GM_CARD_TEXT_SIZE];
     struct federation f;
-    federation_open(&f, ALLOW_V1 ", \"steps\": 4");
-    federation_level_run(&f, 0, 0, EVERYBODY);
-    cr_assert(gm_site_dataset_needs_upgrade(&f.sites[0]->sets[0], "w", warning));
-    cr_assert_not_null(strstr(warning, "gradmill data upgrade a --dir w"), "%s", warning);
-    cr_assert_eq(gm_site_dataset_upgrade(federation_path(&f, 0, ""), "a", &f.err), GM_OK);
-    federation_restart(&f);
-    cr_assert(!gm_site_dataset_needs_upgrade(&f.sites[0]->sets[0], "w", warning));
-    cr_assert_eq(f.sites[0]->budgets[0].ledger.budget.steps, 2);
-    task_refusal_expect(&f, 0, federation_task(&f, 0, 1, 0), "refuses version 1");
-    task_refusal_expect(&f, 0, federation_task(&f, 1, 0, 0), "refuses version 1");
-    for (uint32_t step = 1; step <= 2; step++) {
-        struct gm_task task = federation_task(&f, step, 0, 0);
-        task.sum.version = GM_SECAGG_V2;
-        if (step == 1)
-            cr_assert_eq(federation_task_run(&f, f.sites[0], task, &f.hidden[0]), GM_OK);
-        else
-            task_refusal_expect(&f, 0, task, "its 4 steps are done");
-    }
+    struct gm_card card;
+    federation_open(&f, "");
+    memcpy(text, f.cards[0], sizeof text);
+    cr_assert(gm_card_has_version_mark(text));
+    text[strlen(text) - 1] = '1';
+    cr_assert_eq(gm_card_parse(&card, text, NULL), GM_INVALID);
+    *strrchr(text, ':') = '\0';
+    cr_assert(!gm_card_has_version_mark(text));
+    cr_assert_eq(gm_card_parse(&card, text, NULL), GM_OK);
+    const struct gm_hash root = gm_card_root(&card);
+    cr_assert(gm_hash_equal(&root, &f.sites[0]->sets[0].root));
+    cr_assert_str_eq(gm_card_text(again, &card), f.cards[0]);
     federation_close(&f);
 }

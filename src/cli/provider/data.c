@@ -16,7 +16,7 @@
 enum { DAY_S = 24 * 3600 };
 
 struct listing {
-    const char *dir, *private_dir;
+    const char *private_dir;
     const char *only; /* the name of the only dataset to list, or NULL for all */
     bool json;
     /* Also print the policy and what it guarantees, for those responsible for the data. */
@@ -84,11 +84,10 @@ static enum gm_status dataset_print(const struct listing *listing,
     (void)gm_card_text(card, &set->card);
     if (listing->json)
         return gm_json_print(
-            json_pack("{s:s, s:s, s:s, s:f, s:f, s:f, s:f, s:I, s:I, s:b}", "name", set->card.name,
+            json_pack("{s:s, s:s, s:s, s:f, s:f, s:f, s:f, s:I, s:I}", "name", set->card.name,
                       "card", card, "budget", policy->budget, "epsilon_spent", epsilon, "epsilon",
                       policy->epsilon, "delta", policy->delta, "noise", policy->noise, "steps",
-                      (json_int_t)steps, "budget_steps", (json_int_t)ledger->budget.steps,
-                      "allows_secagg_v1", set->card.hides && set->card.sum_version == GM_SECAGG_V1),
+                      (json_int_t)steps, "budget_steps", (json_int_t)ledger->budget.steps),
             err);
     (void)printf("%s\n  privacy budget \"%s\": epsilon %.4f of %g is spent, at delta %g\n", card,
                  policy->budget, epsilon, policy->epsilon, policy->delta);
@@ -105,7 +104,6 @@ static enum gm_status dataset_show(void *ctx, const char *name, struct gm_error 
     struct listing *listing = ctx;
     struct gm_site_dataset set;
     struct gm_budget_log ledger = {.count = 0};
-    char warning[GM_SITE_WARNING_SIZE];
     if (listing->only != NULL && strcmp(listing->only, name) != 0)
         return GM_OK;
     listing->count++;
@@ -115,8 +113,6 @@ static enum gm_status dataset_show(void *ctx, const char *name, struct gm_error 
         status = dataset_print(listing, &set, &ledger, err);
         gm_budget_log_close(&ledger);
     }
-    if (status == GM_OK && gm_site_dataset_needs_upgrade(&set, listing->dir, warning))
-        (void)fprintf(listing->json ? stderr : stdout, "  warning: %s\n", warning);
     gm_site_dataset_close(&set);
     return status;
 }
@@ -124,8 +120,7 @@ static enum gm_status dataset_show(void *ctx, const char *name, struct gm_error 
 static enum gm_status datasets_show(const struct gm_args *args, const char *private_dir,
                                     struct gm_error *err)
 {
-    struct listing listing = {.dir = gm_args_value(args, "--dir"),
-                              .private_dir = private_dir,
+    struct listing listing = {.private_dir = private_dir,
                               .only = args->operand_count > 1 ? args->operands[1] : NULL,
                               .json = gm_args_has(args, "--json"),
                               .whole = strcmp(args->operands[0], "show") == 0};
@@ -192,13 +187,12 @@ static enum gm_status dataset_require(const char *private_dir, const char *name,
                    : GM_OK;
 }
 
-/* Adds, upgrades or removes a dataset. It takes the folder's lock, since a running worker has the
+/* Adds or removes a dataset. It takes the folder's lock, since a running worker has the
    datasets open. */
 static enum gm_status dataset_change(const struct gm_args *args, const char *dir,
                                      const char *private_dir, struct gm_error *err)
 {
     const bool adds = strcmp(args->operands[0], "add") == 0;
-    const bool upgrades = strcmp(args->operands[0], "upgrade") == 0;
     const char *policy = NULL;
     struct gm_dir_lock lock;
     if (args->operand_count != (adds ? 3 : 2))
@@ -208,18 +202,14 @@ static enum gm_status dataset_change(const struct gm_args *args, const char *dir
         return table_follow(args, private_dir, err);
     if (adds)
         GM_TRY(gm_args_required(args, "--policy", &policy, err));
-    if (upgrades && gm_args_value(args, "--policy") != NULL)
-        return gm_error_set(err, GM_USAGE,
-                            "--policy: upgrade keeps the policy; add the data again to change it");
     GM_TRY(adds ? gm_dir_make(dir, 0755, err)
                 : dataset_require(private_dir, args->operands[1], err));
     GM_TRY(gm_dir_lock_take(&lock, dir, err));
     enum gm_status status =
         adds ? gm_site_dataset_add(private_dir, args->operands[1], args->operands[2], policy, err)
-        : upgrades ? gm_site_dataset_upgrade(private_dir, args->operands[1], err)
-                   : gm_site_dataset_remove(private_dir, args->operands[1], err);
+             : gm_site_dataset_remove(private_dir, args->operands[1], err);
     gm_dir_lock_release(&lock);
-    if (status == GM_OK && (adds || upgrades))
+    if (status == GM_OK && adds)
         status = datasets_show(args, private_dir, err);
     (void)fflush(stdout); /* A script may be waiting for the printed line. */
     return status == GM_OK && adds && gm_args_has(args, "--follow")
@@ -239,12 +229,10 @@ static enum gm_status data_run(const struct gm_args *args, struct gm_error *err)
         status = datasets_show(args, private_dir, err);
     else if (strcmp(what, "key") == 0 && args->operand_count == 1)
         status = key_show(args, private_dir, err);
-    else if (strcmp(what, "add") == 0 || strcmp(what, "remove") == 0 ||
-             strcmp(what, "upgrade") == 0)
+    else if (strcmp(what, "add") == 0 || strcmp(what, "remove") == 0)
         status = dataset_change(args, dir, private_dir, err);
     else
-        status =
-            gm_error_set(err, GM_USAGE, "\"%s\": expected add, show, remove, upgrade or key", what);
+        status = gm_error_set(err, GM_USAGE, "\"%s\": expected add, show, remove or key", what);
     gm_mem_free(private_dir);
     return status;
 }
@@ -263,7 +251,7 @@ const struct gm_verb gm_verb_data = {
     .text = {.name = "data",
              .usage =
                  "add NAME FOLDER|TABLE --policy FILE | add NAME TABLE --follow | show [NAME] | "
-                 "remove NAME | upgrade NAME | key",
+                 "remove NAME | key",
              .summary = "manage this site's private datasets for federated learning",
              .details =
                  "The data never leaves this worker. FOLDER has x.npy and y.npy with one "
@@ -274,8 +262,7 @@ const struct gm_verb gm_verb_data = {
                  "file and may be shared. Privacy budget that was spent is never refunded.\n"
                  "\n"
                  "\"key\" prints the public key that other sites list in their policies for "
-                 "secure aggregation. \"upgrade\" makes a dataset refuse version 1 of "
-                 "secure aggregation; its budget stays.",
+                 "secure aggregation.",
              .options = data_options,
              .operands_min = 1,
              .operands_max = 3},

@@ -281,7 +281,6 @@ static struct gm_hash record_make(struct addition *add)
                            .classes = add->exported ? 0 : add->policy.columns.classes,
                            .hides = add->policy.peer_count > 0,
                            .key = add->key};
-    card.sum_version = card.hides && !add->policy.allow_secagg_v1 ? GM_SECAGG_V2 : GM_SECAGG_V1;
     record->x = field_row_slice(&add->data.fields[0]);
     record->y = field_row_slice(&add->data.fields[1]);
     gm_random_fill(record->secret, sizeof record->secret);

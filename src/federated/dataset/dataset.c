@@ -1,6 +1,5 @@
 #include "federated/dataset/dataset.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/file.h"
@@ -130,50 +129,6 @@ enum gm_status gm_site_key_load(const char *private_dir, struct gm_key *out, str
     return status;
 }
 
-/* ---- version 1 of secure aggregation ---- */
-
-static enum gm_status record_upgrade(const char *folder, struct gm_error *err)
-{
-    struct gm_site_record record;
-    struct gm_card card;
-    GM_TRY(gm_site_record_read(folder, &record, err));
-    GM_TRY(gm_card_parse(&card, record.card, err));
-    if (!card.hides)
-        return gm_error_set(err, GM_INVALID,
-                            "its policy names no peers, so it does not use secure aggregation");
-    card.sum_version = GM_SECAGG_V2;
-    (void)gm_card_text(record.card, &card);
-    return gm_site_record_write(&record, folder, err);
-}
-
-enum gm_status gm_site_dataset_upgrade(const char *private_dir, const char *name,
-                                       struct gm_error *err)
-{
-    if (!gm_card_name_valid(name))
-        return gm_error_set(err, GM_USAGE, "\"%.40s\" is not the name of a dataset", name);
-    char *folder = gm_site_path(private_dir, "sets", name);
-    const enum gm_status status =
-        folder != NULL ? record_upgrade(folder, err) : gm_error_no_memory_for(err, name);
-    gm_mem_free(folder);
-    return status == GM_OK ? GM_OK : gm_error_at(err, status, "dataset \"%s\"", name);
-}
-
-bool gm_site_dataset_needs_upgrade(const struct gm_site_dataset *set, const char *dir,
-                                   char out[static GM_SITE_WARNING_SIZE])
-{
-    /* The user pastes this command into a shell, so a folder with special characters is shown as
-       DIR. */
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
-    const bool spelled = dir[strspn(dir, plain)] == '\0' && strlen(dir) <= 200;
-    (void)snprintf(out, GM_SITE_WARNING_SIZE,
-                   "dataset \"%s\" allows version 1 of secure aggregation, in which a dishonest "
-                   "broker can see this site's results. To end that and keep the budget, stop the "
-                   "worker and run: gradmill data upgrade %s --dir %s",
-                   set->card.name, set->card.name, spelled ? dir : "DIR");
-    return set->card.hides && set->card.sum_version == GM_SECAGG_V1;
-}
-
 /* ---- opening a dataset ---- */
 
 static enum gm_status rows_by_person_load(struct gm_site_dataset *set, const struct gm_hash *root,
@@ -212,7 +167,7 @@ static enum gm_status dataset_load(struct gm_site_dataset *set, struct gm_error 
     if (set->data.store != NULL)
         GM_TRY(rows_by_person_load(set, &record.people, err));
     char *policy = gm_path_join(folder, "policy.json");
-    enum gm_status status = policy != NULL ? gm_site_policy_load(policy, &set->policy, err)
+    enum gm_status status = policy != NULL ? gm_site_policy_load_stored(policy, &set->policy, err)
                                            : gm_error_no_memory_for(err, folder);
     gm_mem_free(policy);
     return status;

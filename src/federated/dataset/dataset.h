@@ -40,16 +40,6 @@ void gm_site_dataset_close(struct gm_site_dataset *set);
 enum gm_status gm_site_dataset_remove(const char *private_dir, const char *name,
                                       struct gm_error *err) GM_MUST_USE;
 
-/* From now on the dataset refuses version 1 of secure aggregation. Its data, secret, root and
-   budget stay as they are. */
-enum gm_status gm_site_dataset_upgrade(const char *private_dir, const char *name,
-                                       struct gm_error *err) GM_MUST_USE;
-/* gm_site_dataset_needs_upgrade returns whether the dataset still allows version 1 of secure
-   aggregation. If so, `out` says how to disable that. `dir` is the worker's folder. */
-enum { GM_SITE_WARNING_SIZE = 1024 };
-bool gm_site_dataset_needs_upgrade(const struct gm_site_dataset *set, const char *dir,
-                                   char out[static GM_SITE_WARNING_SIZE]);
-
 /* gm_site_datasets_list calls this with each dataset's name, in sorted order. Any status other than
    GM_OK ends the listing. */
 typedef enum gm_status gm_site_take(void *ctx, const char *name, struct gm_error *err);

@@ -4,20 +4,17 @@
 #include "base/mem.h"
 #include "trust/cbor/cbor.h"
 
-/* Version 2 differs only in that the dataset's card ends in ":v2", which requires version 2 of
-   secure aggregation. A release that would not enforce this rejects the file's version. */
+/* Version 1 has the same fields. */
 enum { VERSION = 2, RECORD_BYTES_MAX = 4096 };
 
 enum gm_status gm_site_record_write(const struct gm_site_record *record, const char *folder,
                                     struct gm_error *err)
 {
     struct gm_buf bytes;
-    struct gm_card card;
-    GM_TRY(gm_card_parse(&card, record->card, err));
     char *path = gm_path_join(folder, "set");
     gm_buf_init(&bytes, RECORD_BYTES_MAX);
     gm_cbor_put_array(&bytes, 6);
-    gm_cbor_put_u64(&bytes, card.sum_version == GM_SECAGG_V1 ? 1 : VERSION);
+    gm_cbor_put_u64(&bytes, VERSION);
     gm_cbor_put_bytes(&bytes, record->secret, sizeof record->secret);
     gm_cbor_put_text(&bytes, record->card);
     gm_slice_encode(&record->x, &bytes);

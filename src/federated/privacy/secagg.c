@@ -157,8 +157,7 @@ enum gm_status gm_secagg_shares_reveal(const struct gm_task_secagg *sum, const s
     uint8_t given[GM_SECAGG_SITES_MAX * GM_SECAGG_SECRET_BYTES];
     uint32_t opened = 0;
     memset(help, 0,
-           gm_secagg_unmask_row_count(sum->count, sum->version) *
-               gm_secagg_unmask_row_bytes(sum->count));
+           gm_secagg_unmask_row_count(sum->count) * gm_secagg_unmask_row_bytes(sum->count));
     if (came < gm_secagg_threshold(sum->count))
         return gm_error_set(err, GM_REFUSED,
                             "secure aggregation: only %u of %u sites responded, and their sum "
@@ -175,8 +174,6 @@ enum gm_status gm_secagg_shares_reveal(const struct gm_task_secagg *sum, const s
                        given + (size_t)j * GM_SECAGG_SECRET_BYTES, GM_SECAGG_SECRET_BYTES);
         }
     }
-    if (sum->version == GM_SECAGG_V1)
-        return GM_OK;
     if (opened < gm_secagg_threshold(sum->count))
         return gm_error_set(err, GM_REFUSED,
                             "secure aggregation: only %u of %u results are of this round: the "
@@ -216,7 +213,7 @@ bool gm_secagg_unmask(const struct gm_task_secagg *sum, const uint8_t *const *sh
     uint8_t seed[GM_SECAGG_SECRET_BYTES];
     if (responded_count(sum, shares) < gm_secagg_threshold(sum->count))
         return false;
-    if (sum->version != GM_SECAGG_V1 && !gm_secagg_view_unlock(sum, help))
+    if (!gm_secagg_view_unlock(sum, help))
         return false;
     for (uint32_t i = 0; i < sum->count; i++) {
         for (uint32_t j = 0; j < sum->count && gm_secagg_site_responded(sum, shares[i], i); j++) {

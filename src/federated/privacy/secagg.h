@@ -6,7 +6,7 @@
    Those are the self-masks of the sites that responded, and their masks with the sites that dropped
    out.
 
-   Version 2 is secure against a dishonest broker that colludes with fewer than a third of the
+   The protocol is secure against a dishonest broker that colludes with fewer than a third of the
    sites, for three reasons:
    - Seeds and seals depend on a round id that each site computes itself
    (federated/privacy/secagg_keys.h).
@@ -15,8 +15,7 @@
    - A site helps only once in a round (federated/privacy/secagg_rules.h), and any two groups of two
    thirds share an honest site.
 
-   A round therefore reveals at most one sum, of two thirds of the sites or more. Version 1 has only
-   the last rule, so a broker can unmask a site (tests/federated/test_sum_attack.c).
+   A round therefore reveals at most one sum, of two thirds of the sites or more.
 
    These functions are pure. `sum` comes from gm_secagg_round_derive. A site's `shares` and `help`
    are the tensors of job/secagg.h, and are zeros if it did not respond. */

@@ -32,14 +32,14 @@ enum gm_status gm_secagg_round_derive(const struct gm_task *task, struct gm_task
                                       struct gm_error *err)
 {
     *out = task->sum;
-    if (out->version == GM_SECAGG_V1 || site_independent_task_hash(task, &out->round) == GM_OK)
+    if (site_independent_task_hash(task, &out->round) == GM_OK)
         return GM_OK;
     return gm_error_set(err, GM_NO_MEMORY, "secure aggregation: not enough memory");
 }
 
-/* Derives a version 2 secret from the cipher half of the two sites' shared pair. The seed half is
-   not safe to use: a site with the same key in version 1 reveals it for any round that the broker
-   names. */
+/* Derives a secret from the cipher half of the two sites' shared pair. The seed half is not safe to
+   use: a stored key may have served in version 1 of the protocol, which revealed that half for any
+   round that the broker named. */
 static bool pair_secret_derive(const struct gm_task_secagg *sum, const struct gm_key *key,
                                const char *use, uint32_t from, uint32_t to,
                                const uint8_t detail[static GM_HASH_SIZE], struct gm_pair *out)
@@ -64,8 +64,6 @@ bool gm_secagg_mask_seed(const struct gm_task_secagg *sum, const struct gm_key *
 {
     const uint32_t low = peer < sum->own ? peer : sum->own;
     const uint32_t high = peer < sum->own ? sum->own : peer;
-    if (sum->version == GM_SECAGG_V1)
-        return gm_pair_make(out, key, &sum->keys[peer], &sum->round);
     return pair_secret_derive(sum, key, "gradmill 2026-12-26 secure aggregation mask 2", low, high,
                               sum->round.bytes, out);
 }
@@ -73,10 +71,6 @@ bool gm_secagg_mask_seed(const struct gm_task_secagg *sum, const struct gm_key *
 bool gm_secagg_seal_key(const struct gm_task_secagg *sum, const struct gm_key *key, uint32_t from,
                         uint32_t to, const uint8_t print[static GM_HASH_SIZE], struct gm_pair *out)
 {
-    struct gm_hash purpose;
-    memcpy(purpose.bytes, print, GM_HASH_SIZE);
-    if (sum->version == GM_SECAGG_V1)
-        return gm_pair_make(out, key, &sum->keys[from == sum->own ? to : from], &purpose);
     return pair_secret_derive(sum, key, "gradmill 2026-12-26 secure aggregation seal 2", from, to,
                               print, out);
 }

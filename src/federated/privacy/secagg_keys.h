@@ -8,10 +8,10 @@
 #include "trust/pair.h"
 
 /* Returns the secure aggregation parameters of a MASK or HELP task that has passed gm_task_check;
-   `out` borrows the task's keys. In version 2 the round id is computed here, from everything that
-   must be the same at all sites: their keys in order, program, weights, seed and settings. Sites
-   that were told different things get unrelated secrets, so their masks do not cancel and their
-   shares do not decrypt. */
+   `out` borrows the task's keys. The round id is computed here, from everything that must be the
+   same at all sites: their keys in order, program, weights, seed and settings. Sites that were told
+   different things get unrelated secrets, so their masks do not cancel and their shares do not
+   decrypt. */
 enum gm_status gm_secagg_round_derive(const struct gm_task *task, struct gm_task_secagg *out,
                                       struct gm_error *err) GM_MUST_USE;
 

@@ -27,16 +27,12 @@ uint32_t gm_site_federation_size(const struct gm_site_policy *policy,
 }
 
 /* Returns the fewest sites that a job must name. The default is two thirds of the federation, so
-   that the broker cannot choose a few sites of which a third collude with it. That default does not
-   apply to version 1, whose running jobs would break. */
-static uint32_t required_site_count(const struct gm_site_dataset *set,
-                                    enum gm_secagg_version version)
+   that the broker cannot choose a few sites of which a third collude with it. */
+static uint32_t required_site_count(const struct gm_site_dataset *set)
 {
     const struct gm_site_policy *policy = &set->policy;
     if (policy->min_sites > 0)
         return (uint32_t)policy->min_sites;
-    if (version == GM_SECAGG_V1)
-        return GM_SECAGG_SITES_MIN;
     const uint32_t least = gm_secagg_threshold(gm_site_federation_size(policy, &set->card.key));
     return least < GM_SECAGG_SITES_MAX ? least : GM_SECAGG_SITES_MAX;
 }
@@ -70,15 +66,11 @@ static enum gm_status sum_check(const struct gm_site_dataset *set, const struct 
     if (sum->part == GM_SECAGG_NONE)
         return gm_error_set(err, GM_REFUSED,
                             "its results are for secure aggregation with the peers of its policy");
-    if (sum->version < set->card.sum_version)
-        return gm_error_set(err, GM_REFUSED,
-                            "it refuses version 1 of secure aggregation: submit the job again with "
-                            "the dataset's current line, which ends in \":v2\"");
     GM_TRY(keys_check(set, sum, err));
-    if (sum->count < required_site_count(set, sum->version))
+    if (sum->count < required_site_count(set))
         return gm_error_set(err, GM_REFUSED,
                             "the job has %u sites, and its policy asks for %u (\"min_sites\")",
-                            sum->count, required_site_count(set, sum->version));
+                            sum->count, required_site_count(set));
     return GM_OK;
 }
 
@@ -141,10 +133,8 @@ enum gm_status gm_site_unmasking_record(struct gm_site *site, const struct gm_si
 {
     /* This entry costs no privacy budget. */
     struct gm_spending help = {.unix_s = gm_clock_unix_s()};
-    help.step = gm_blake3_derive(task->sum.version == GM_SECAGG_V1
-                                     ? "gradmill 2026-12-24 help with a sum 1"
-                                     : "gradmill 2026-12-26 secure aggregation help 2",
-                                 round, sizeof *round);
+    help.step =
+        gm_blake3_derive("gradmill 2026-12-26 secure aggregation help 2", round, sizeof *round);
     if (gm_task_hash(task, &help.set) != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     (void)pthread_mutex_lock(&site->lock);

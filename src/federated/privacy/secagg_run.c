@@ -94,8 +94,8 @@ static enum gm_status revealed_shares_output(struct gm_site *site,
                                              struct gm_task_result *out, struct gm_error *err)
 {
     const struct gm_task_secagg *sum = &run->task->sum;
-    uint8_t *help = gm_mem_new(gm_secagg_unmask_row_count(sum->count, sum->version),
-                               gm_secagg_unmask_row_bytes(sum->count));
+    uint8_t *help =
+        gm_mem_new(gm_secagg_unmask_row_count(sum->count), gm_secagg_unmask_row_bytes(sum->count));
     enum gm_status status = help != NULL ? GM_OK : gm_error_no_memory_for(err, "the private data");
     if (status == GM_OK && set != NULL)
         status = revealed_shares_make(site, set, run, help, err);

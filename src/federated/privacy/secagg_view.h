@@ -1,7 +1,7 @@
-/* The consistency check of secure aggregation, version 2. A site's view is what the broker showed
-   it of a round: which sites responded, and with which shares. Its "help" is the shares that it
-   reveals to unmask the sum. A broker that could combine help for different views would see a sum
-   of fewer sites than the threshold.
+/* The consistency check of secure aggregation. A site's view is what the broker showed it of a
+   round: which sites responded, and with which shares. Its "help" is the shares that it reveals to
+   unmask the sum. A broker that could combine help for different views would see a sum of fewer
+   sites than the threshold.
 
    In Bonawitz et al. the sites sign their view and wait for enough signatures, which takes one more
    round trip. Here a site encrypts its help instead, and splits the key into a Shamir share for

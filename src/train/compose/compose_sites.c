@@ -91,8 +91,6 @@ static enum gm_status site_key_record(struct gm_recipe *recipe, const struct gm_
                             card->hides ? "not \"secure\"" : "\"secure\"");
     if (card->hides)
         recipe->keys[recipe->site_count] = card->key;
-    if (card->sum_version > recipe->sum_version)
-        recipe->sum_version = card->sum_version;
     return GM_OK;
 }
 
@@ -109,6 +107,16 @@ static enum gm_status site_add(struct gm_recipe *recipe, const struct gm_card *c
     }
     recipe->sites[recipe->site_count] = root;
     return site_key_record(recipe, card, err);
+}
+
+/* A stored job has version 1 if none of its cards is marked. That recipe is composed only to match
+   the stored job with its file, and a broker refuses it. */
+static enum gm_secagg_version sum_version_choose(const struct gm_job *job)
+{
+    bool marked = false;
+    for (size_t i = 0; i < json_array_size(job->data.sets); i++)
+        marked |= gm_card_has_version_mark(json_string_value(json_array_get(job->data.sets, i)));
+    return job->source.as_released && !marked ? GM_SECAGG_V1 : GM_SECAGG_V2;
 }
 
 static enum gm_status recipe_sites_add(struct gm_composed *out, struct gm_error *err)
@@ -134,6 +142,8 @@ static enum gm_status recipe_sites_add(struct gm_composed *out, struct gm_error 
             site_slice(&card, out->job->train.seq, recipe->train);
         recipe->texts = card.text;
     }
+    if (hide)
+        recipe->sum_version = sum_version_choose(out->job);
     /* DP-SGD clips each person's gradient, so the update does not clip their sum. */
     recipe->clip =
         out->job->train.update.clip_norm > 0 ? (float)out->job->train.update.clip_norm : 1;
