@@ -40,9 +40,6 @@ def options(message: str) -> str:
         return f"{name}={'True' if found[1] in _SWITCHES.split() else found[2] or ''}"
 
     message = re.sub(r'has no option "[\w-]+"', lambda at: at[0].replace("-", "_"), message)
-    # This message only names the option, and must not be given a value.
-    if message.startswith("the variable "):
-        return message
     return _OPTION.sub(keyword, message)
 
 

@@ -7,7 +7,6 @@
 #include "base/fpmode.h"
 #include "base/mem.h"
 #include "base/os/thread.h"
-#include "call/environment.h"
 #include "call/version.h"
 
 #define GM_STATUS(code, number, exit_code, sentence)                                               \
@@ -142,11 +141,6 @@ static const char *reason_field(enum gm_reason reason)
                                                : NULL;
 }
 
-static void env_variable_warning_log(void *call, const char *line)
-{
-    gm_call_log(call, GM_LOG_WARN, "%s", line);
-}
-
 gradmill_status gm_call_run(gradmill_context *context, const char *verb,
                             const struct gm_option *table, gradmill_options options,
                             gm_call_fn *work, void *ctx)
@@ -168,10 +162,8 @@ gradmill_status gm_call_run(gradmill_context *context, const char *verb,
     enum gm_status status = atomic_load(&context->cancelled)
                                 ? GM_CANCELLED
                                 : gm_args_from_list(&text, options, &call.args, &err);
-    if (status == GM_OK) {
-        gm_environment_tell(&call.args, env_variable_warning_log, &call);
+    if (status == GM_OK)
         status = work(&call, ctx, &err);
-    }
     assert(context->waker.wake == NULL);
     if (status == GM_OK)
         err.text[0] = '\0';

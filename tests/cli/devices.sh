@@ -66,7 +66,7 @@ refused 5 'level "mmx" does not run here' --device cpu --level mmx
 refused 5 'does not fit 1.00 KiB of memory' --device cpu --memory 1KiB
 refused 2 'host-memory: "lots" is not a size' --host-memory lots
 refused 5 'reserve-memory 900TiB leaves nothing of cpu: .* are free' --reserve-memory 900TiB
-GRADMILL_RESERVE_MEMORY=800TiB refused 5 'reserve-memory 800TiB leaves nothing' --device cpu
+refused 5 'reserve-memory 800TiB leaves nothing' --device cpu --reserve-memory 800TiB
 
 # A backend that has no device says why when it is asked for by name.
 sed -n 's/.*"backend":"\([a-z]*\)","devices":0,.*/\1/p' rows.txt >missing.txt

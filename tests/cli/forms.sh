@@ -59,7 +59,7 @@ http-token|worker --http-token none
 END
 expect 2 '--half has no effect with --state$' fetch $job --out out --state --half
 GRADMILL_THREADS=1 ignores '' price none
-GRADMILL_HTTP=127.0.0.1:0 ignores '' worker --http-token none
+ignores '' worker --http 127.0.0.1:0 --http-token none
 
 # These commands must fail, since exit code 0 would claim a success that did not happen.
 expect 2 'cannot --wait' status $job --worker --wait

@@ -42,15 +42,15 @@ expect 2 -- '--temperature' generate here --prompt a --temperature warm
 
 # The environment stands in for a flag, and the flag goes first.
 job_write job 1
-GRADMILL_OUT=there GRADMILL_THREADS=many expect 2 -- '--threads.*set by GRADMILL_THREADS' train job.json
+GRADMILL_THREADS=many expect 2 -- '--threads.*set by GRADMILL_THREADS' train job.json --out there
 expect 0 _THREADS --help-all
-GRADMILL_OUT=there GRADMILL_THREADS=many expect 0 'params' train job.json --threads 1
-[ -f there/model.safetensors ] || fail "GRADMILL_OUT was not looked at"
+expect 0 _STORE --help-all
+GRADMILL_THREADS=many expect 0 'params' train job.json --out there --threads 1
 
-# A variable that is not meant for use is named, once; a new option has none; an option wins against its rival's.
-GRADMILL_OUT=elsewhere GRADMILL_THREADS=1 "$gradmill" train job.json 2>err.txt >/dev/null
-[ "$(grep GRADMILL_ err.txt)" = "gradmill train: warning: the variable GRADMILL_OUT sets --out" ] || fail "$(cat err.txt)"
-GRADMILL_TOP_P=none GRADMILL_OUT=answers GRADMILL_PROMPT=a expect 0 '[0-9]' generate there --prompt-tokens 1 --tokens 1 --json
+# Only the options that the help names have a variable, and an option wins against its rival's.
+GRADMILL_OUT=elsewhere expect 2 -- '--out is needed' train job.json
+GRADMILL_MEMORY=lots expect 0 'params' train job.json --out elsewhere --threads 1
+GRADMILL_DEVICE=none expect 0 '[0-9]' generate there --prompt-tokens 1 --tokens 1 --json --backend cpu
 "$gradmill" key new worker.key >/dev/null
 GRADMILL_BROKER=tcp://127.0.0.1:1 GRADMILL_BROKER_KEY=none expect 2 -- '--join: ' worker --join nonsense --key worker.key
 GRADMILL_JOIN=any GRADMILL_BROKER=tcp://127.0.0.1:1 expect 2 'GRADMILL_JOIN .* unset it, or GRADMILL_BROKER' worker --key worker.key

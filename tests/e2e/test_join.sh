@@ -61,7 +61,7 @@ expect 0 . vision verify single
 mkdir single
 expect 4 'no tokens in this folder' vision verify single
 expect 4 'the job has no checkpoint yet' vision verify single --job single.json
-GRADMILL_STATE=elsewhere expect 0 . vision submit single.json --dry-run
+expect 0 . vision submit single.json --dry-run
 expect 4 'receipts: no such file, folder or job' vision verify receipts
 expect 2 'matches 3 jobs' vision verify sweep
 expect 0 "$other" speech status sweep

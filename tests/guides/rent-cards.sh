@@ -5,7 +5,7 @@
 . tests/guides/reader.sh
 reader_open "$1"
 unset XDG_CONFIG_HOME
-export GRADMILL_THREADS=1 GRADMILL_HEARTBEAT=400ms
+export GRADMILL_THREADS=1
 job_write job 200 1 0
 train_alone job
 
@@ -27,7 +27,7 @@ cards_churn() {
 
 reader_follow rent-cards.md -e 's/--device gpus/--device cpu/' -e "s/broker.example.org/127.0.0.1/; s/0\.0\.0\.0/127.0.0.1/; s/7700/$port/" \
     -e 's/^# On the server/be server/; s/^# On your machine/be mine/; s/^# On each card/be card/' \
-    -e "s,^gradmill up,& --listen tcp://127.0.0.1:$port," -e '/ >worker.log /a cards_churn'
+    -e "s,^gradmill up,& --listen tcp://127.0.0.1:$port --heartbeat 400ms," -e '/ >worker.log /a cards_churn'
 
 reader_saw "$alone"
 cmp "$dir/alone-job/model.safetensors" "$dir/mine/model/model.safetensors" || fail "the cards gave other weights"

@@ -203,10 +203,10 @@ def test_a_buyer_joins_reads_the_terms_and_finds_a_deposit(market, monkeypatch, 
     assert gradmill.verify(tmp_path / "entries" / f"{entry['number']}.cose")["valid"]
 
 
-def test_a_variable_that_takes_effect_is_named(broker, monkeypatch, tmp_path, caplog):
+def test_a_stray_variable_sets_no_option(broker, monkeypatch, tmp_path):
     monkeypatch.setenv("GRADMILL_KEEP", str(tmp_path / "kept"))
-    assert len(broker.ledger()) == len(list((tmp_path / "kept").iterdir())) > 0
-    assert "the variable GRADMILL_KEEP sets --keep" in caplog.text
+    assert broker.ledger()
+    assert not (tmp_path / "kept").exists()
 
 
 def test_offers_are_for_buyers_and_workers_for_the_operator(market, broker):
