@@ -38,9 +38,8 @@ def export(
     `data` and `validation` are sized datasets of dicts or tuples with fixed shapes. `loss(model,
     *row)`, or `loss(model, **row)`, returns the mean loss of a batch; a model that returns its own
     loss needs none. If the dataset augments its rows, `copies` says how many versions to store.
-    `precision` sets the job's precision; with "bf16", the graph is built so that only the model's
-    own matmuls are rounded. With `federated`, the rows are public examples, and each site converts
-    its private data for the graph with `write_records`.
+    `precision` sets the job's precision. With `federated`, the rows are public examples, and each
+    site converts its private data for the graph with `write_records`.
 
     The loss and the gradients are first compared with PyTorch's, and warnings say how training will
     differ. Training the job needs no PyTorch, and `Run.load_into` brings the weights back.

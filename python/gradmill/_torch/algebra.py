@@ -14,9 +14,6 @@ import torch
 from .graph import Data, Graph, Node, Number, Operand, Shape, Unsupported, Value
 
 _CONCAT_PARTS_MAX = 8
-# This limits a matrix's shorter side when it is transposed by a matmul with an identity matrix,
-# because the work per element grows with that side.
-_TRANSPOSE_SIDE_MAX = 4096
 _GATHER_SLICES_MAX = 64
 _ONE_HOT_ELEMENTS_MAX = 1 << 24
 # A graph may hold only finite numbers, so this one stands in for infinity. It masks an attention
@@ -173,18 +170,6 @@ def _transposed_product(g: Graph, node: Node) -> Node | None:
     return None
 
 
-def _transposed(g: Graph, node: Node, count: int, rows: int, cols: int) -> Node:
-    if node.shape == (rows, cols) and (product := _transposed_product(g, node)):
-        return product
-    side = min(rows, cols)
-    if side > _TRANSPOSE_SIDE_MAX:
-        raise Unsupported(f"after the transposition of a matrix of {rows} by {cols}")
-    x = Value(node, [count, rows, cols])
-    identity = broadcast(g, _constant(g, torch.eye(side)), [count, side, side])
-    pair, attrs = ([x, identity], [1, 0, 1]) if side == rows else ([identity, x], [0, 1, 1])
-    return apply(g, "matmul", pair, attrs, [count, cols, rows]).node
-
-
 def _swapped(g: Graph, x: Value) -> Value:
     """Swaps two adjacent groups of axes in storage, as one step towards row-major order.
 
@@ -198,14 +183,12 @@ def _swapped(g: Graph, x: Value) -> Value:
     while stop < len(axes) and axes[stop] == wanted[start + stop - middle]:
         stop += 1
     groups = axes[:start], axes[start:middle], axes[middle:stop], axes[stop:]
-    count, rows, cols, inner = (prod(x.shape[axis] for axis in group) for group in groups)
+    rows, cols, inner = (prod(x.shape[axis] for axis in group) for group in groups[1:])
     order = groups[0] + groups[2] + groups[1] + groups[3]
-    if g.for_older_peers and (order != wanted or inner != 1):
-        raise Unsupported("after a permutation that is more than a transposition of matrices")
 
     def move() -> Node:
-        if g.for_older_peers:
-            return _transposed(g, x.node, count, rows, cols)
+        if x.node.shape == (rows, cols) and (product := _transposed_product(g, x.node)):
+            return product
         return g.add("permute", [x.node], [rows, cols, inner], [x.shape[axis] for axis in order])
 
     return Value(g.once((x.node, "swap", rows, cols, inner), move), x.shape, order)
@@ -271,9 +254,6 @@ def _add_vector(g: Graph, x: Value, vector: Value) -> Value:
 def _repeated_rows(g: Graph, node: Node, outer: int, size: int, inner: int) -> Node:
     """Repeats each row of an (outer, inner) matrix, giving the shape (outer, size, inner)."""
     shape = [outer, size, inner]
-    if g.for_older_peers:
-        pair = [fill(g, 1, [outer, size, 1]), Value(node, [outer, 1, inner])]
-        return apply(g, "matmul", pair, [0, 0, 1], shape).node
     copies = _add_vector(g, fill(g, 0, [size, outer * inner]), Value(node, [1, outer * inner]))
     return plain(g, Value(copies.node, shape, [1, 0, 2])).node
 
@@ -344,9 +324,6 @@ def _sum_of_span(g: Graph, x: Value, start: int, stop: int) -> Value:
         y = apply(g, "sum_rows", [Value(x.node, [*summed, inner])], [], [inner])
     elif inner == 1:
         y = apply(g, "sum_channels", [Value(x.node, [1, outer, *summed])], [], [outer])
-    elif g.for_older_peers:
-        pair = [fill(g, 1, [outer, 1, prod(summed)]), Value(x.node, [outer, prod(summed), inner])]
-        y = apply(g, "matmul", pair, [0, 0, 1], [outer, 1, inner])
     else:
         rows = plain(g, Value(x.node, [prod(summed), outer, inner], [1, 0, 2])).node
         y = apply(g, "sum_rows", [Value(rows, [prod(summed), outer * inner])], [], [outer * inner])

@@ -17,7 +17,6 @@ from .translate import Translation
 
 _TENSORS = ("parameters", "frozen", "constants")
 _WITH_DIMS = ("fill", "iota", "reshape", "permute")
-_NEWER_OPERATIONS = ("permute", "softmax")
 _TYPES = {torch.uint8: "u8", torch.int64: "u32", torch.float32: "f32"}
 _RESERVED_NAMES = ("x", "y", "seed", "step", "loss", "count")
 _NAME_BYTES_MAX = 120
@@ -156,10 +155,6 @@ class Document:
         }
         outputs = {key: self._numbers[node] for key, node in nodes.items() if node is not None}
         return {**outputs, "pytorch": {"version": str(torch.__version__), "names": renamed}}
-
-    def newer_operations(self) -> list[str]:
-        """Returns the graph's operations that older brokers and workers do not support."""
-        return [op for op in _NEWER_OPERATIONS if any(n.op == op for n in self.translation.nodes)]
 
     def trained(self) -> dict[str, str]:
         """Maps each trained parameter's name in our files to its name in the PyTorch model."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import numbers
 import re
 import tempfile
@@ -13,7 +12,7 @@ from typing import Any
 import torch
 
 from .. import _data
-from .._errors import Error, error
+from .._errors import error
 from .._library import Record, logger
 from .._progress import Progress
 from . import columns, files
@@ -54,24 +53,9 @@ def _unwrapped_model(model: torch.nn.Module) -> torch.nn.Module:
     return model.get_base_model() if _data._is_instance(model, "peft", "PeftModel") else model
 
 
-def _translated(step: Step, rows: Rows, precision: str) -> Document:
-    """Translates the model, avoiding the operations that older brokers and workers lack if it can.
-
-    That replaces permutations with matmuls, so it is not tried for bf16, which would round them.
-    """
+def _document_build(step: Step, rows: Rows, reference: Reference, copies: int) -> Document:
     traces = [Trace(step, rows.batch(range(size + 1))) for size in _TRACED_SAMPLES]
     document = Document(*(translate(step, trace) for trace in traces))
-    if precision != "bf16" and document.newer_operations():
-        with contextlib.suppress(Error):
-            older = Document(*(translate(step, trace, for_older_peers=True) for trace in traces))
-            return document if older.newer_operations() else older
-    return document
-
-
-def _document_build(
-    step: Step, rows: Rows, reference: Reference, copies: int, precision: str
-) -> Document:
-    document = _translated(step, rows, precision)
     notes = document.notes
     if rows.is_augmented():
         notes.append(
@@ -183,7 +167,7 @@ def export(
     reference = Reference(step, _comparison_rows(rows))
     # Parameters without a gradient are not trained, as in PyTorch's optimizers.
     step.trained = set(reference.gradients)
-    document = _document_build(step, rows, reference, copies, precision)
+    document = _document_build(step, rows, reference, copies)
     document.graph["source"] = type(_unwrapped_model(model)).__name__
     document.graph["pytorch"]["untrained"] = checksums(model, document.frozen())
 
@@ -208,9 +192,4 @@ def export(
                 (scratch / file).replace(out / file)
     for note in document.notes:
         logger.warning("%s", note)
-    if newer := document.newer_operations():
-        logger.warning(
-            "The graph uses %s, which older brokers and workers lack, so it needs newer ones.",
-            " and ".join(newer),
-        )
     return out / "job.json"

@@ -174,9 +174,6 @@ def then(x: Operand, function: Callable[[torch.Tensor], torch.Tensor]) -> Any:
 @dataclass
 class Graph:
     samples: int
-    # Older brokers and workers lack `permute`. If this is set, the graph transposes, repeats and
-    # sums by matmuls with constant matrices instead.
-    for_older_peers: bool = False
     nodes: list[Node] = field(default_factory=list)
     place: Place = Place()
     # Federated sites run no PyTorch code, so their graph computes all that it can by itself.

@@ -273,7 +273,7 @@ def _resampled(g: Graph, x: Value, axis: int, matrix: torch.Tensor) -> Value:
     blocks = torch.eye(min(new, old)).repeat_interleave(ratio, 0)
     if new >= old and matrix.equal(blocks):
         return algebra.repeat_each(g, x, axis, ratio)
-    if old == new * ratio and torch.allclose(matrix * ratio, blocks.T) and not g.for_older_peers:
+    if old == new * ratio and torch.allclose(matrix * ratio, blocks.T):
         groups = view(g, x, [*x.shape[:axis], new, ratio, *x.shape[axis + 1 :]])
         return view(g, algebra.mean(g, groups, [axis + 1]), algebra.resized(x.shape, axis, new))
     return algebra.contract(g, x, axis, matrix)

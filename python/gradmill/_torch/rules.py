@@ -213,8 +213,6 @@ def _clamp(g: Graph, x: Operand, min: Operand | None = None, max: Operand | None
 
 
 def softmax(g: Graph, x: Operand, axis: int, *, log: bool = False) -> Value:
-    if g.for_older_peers and isinstance(x, Data):
-        raise Unsupported("for older peers")  # PyTorch then computes the softmax during the export.
     return algebra.along(
         g, real(g, x), axis, lambda y: algebra.apply(g, "softmax", [y], [int(log)], y.shape)
     )

@@ -161,8 +161,8 @@ def _shapes_only(node: torch.fx.Node, args: list[Any]) -> list[Any]:
 
 
 class _Walk:
-    def __init__(self, probes: tuple[Batch, Batch], for_older_peers: bool) -> None:
-        self.graph = Graph(len(probes[0].indices), for_older_peers)
+    def __init__(self, probes: tuple[Batch, Batch]) -> None:
+        self.graph = Graph(len(probes[0].indices))
         self.probes = probes
         self.side_effects: list[Node] = []
         self._state: set[StorageWeakRef | None] = set()
@@ -349,8 +349,8 @@ class Trace:
         self.program = step.traced(self.probes[0])
 
 
-def translate(step: Step, trace: Trace, *, for_older_peers: bool = False) -> Translation:
-    walk = _Walk(trace.probes, for_older_peers)
+def translate(step: Step, trace: Trace) -> Translation:
+    walk = _Walk(trace.probes)
     g, program = walk.graph, trace.program
     g.federated = step.federated
     mean, *logits = walk.run(program.graph_module, walk.inputs(program, step))

@@ -36,23 +36,19 @@ def torch_loss(model, rows, loss):
     return result[0] if isinstance(result, tuple) else result
 
 
-def compare_training(
-    model, rows, loss=None, *, steps=2, lr=0.05, tolerance=1e-3, graph_for="f32", **settings
-):
+def compare_training(model, rows, loss=None, *, steps=2, lr=0.05, tolerance=1e-3, **settings):
     """Trains with full-batch SGD in Gradmill and in PyTorch, and compares how the weights moved.
 
     It shares no code with the comparison inside `export`. Eval mode turns PyTorch's dropout off and
-    freezes its batch norm. The model ends with Gradmill's weights. `graph_for` is the precision of
-    the export, and training is always in f32.
+    freezes its batch norm. The model ends with Gradmill's weights.
     """
     theirs = copy.deepcopy(model).eval()
     start = copy.deepcopy(model.state_dict())
-    gradmill.export(model, rows, loss=loss, out="job", precision=graph_for, overwrite=True)
+    gradmill.export(model, rows, loss=loss, out="job", overwrite=True)
     run = gradmill.train(
         pathlib.Path("job"),
         out="result",
         overwrite=True,
-        precision="f32",
         steps=steps,
         batch=len(rows),
         dropout=0,

@@ -1,9 +1,8 @@
 """Tests the export of segmentation models and of attention with masks other than padding.
 
-It also checks which of these graphs older brokers and workers can run, and in which precisions.
+It also checks that these graphs train in lower precisions, and on a broker.
 """
 
-import contextlib
 import json
 import os
 import pathlib
@@ -20,7 +19,6 @@ import transformers
 from conftest import graph_of_job, operations_of_job
 from torch import nn
 
-NEWER = {"permute", "softmax"}
 # The tolerance is wider with ReLUs and max pooling, since rounding can flip their decisions.
 RELUS = {"tolerance": 1e-2}
 
@@ -33,24 +31,21 @@ def frozen_batch_norm(channels):
 
 
 UNETS = {
-    "transposed": ({}, handwritten.pixel_and_dice_loss, NEWER),
-    "bilinear": ({"up": "bilinear", "norm": frozen_batch_norm}, handwritten.pixel_loss, set()),
+    "transposed": ({}, handwritten.pixel_and_dice_loss),
+    "bilinear": ({"up": "bilinear", "norm": frozen_batch_norm}, handwritten.pixel_loss),
     "nearest": (
         {"up": "nearest", "norm": lambda n: nn.InstanceNorm2d(n, affine=True)},
         handwritten.binary_and_dice_loss,
-        set(),
     ),
 }
 
 
 @pytest.mark.parametrize("name", UNETS)
-def test_unets(name, trains_like_pytorch, caplog):
-    options, loss, newer = UNETS[name]
+def test_unets(name, trains_like_pytorch):
+    options, loss = UNETS[name]
     # A side of 18 becomes odd after pooling, so the skip connections need padding.
     rows = handwritten.shapes(4, side=18)
     trains_like_pytorch(handwritten.UNet(**options), rows, loss, shards=2, **RELUS)
-    assert operations_of_job() & NEWER == newer
-    assert ("older brokers and workers" in caplog.text) == bool(newer)
     assert not graph_of_job()["couples_samples"]
     assert graph_of_job()["x"] == "u8"
 
@@ -59,9 +54,8 @@ def sequences(count):
     return [((torch.arange(13) * (1 + at % 3) + at) % 50,) for at in range(count)]
 
 
-def test_nanogpt(trains_like_pytorch, caplog):
+def test_nanogpt(trains_like_pytorch):
     trains_like_pytorch(handwritten.GPT(), sequences(4), handwritten.next_token_loss, shards=2)
-    assert "uses permute and softmax, which older brokers and workers lack" in caplog.text
     assert "dropout" in operations_of_job()
 
 
@@ -228,6 +222,21 @@ def test_attention_by_hand_learns_in_a_lower_precision(precision):
     assert rounded[-1] < 0.8 * rounded[0]
 
 
+@pytest.mark.parametrize("precision", ["bf16", "int8"])
+def test_a_transposed_product_of_a_frozen_layer_trains_in_a_lower_precision(precision):
+    def loss(model, x, y):
+        return (model(x).T.flatten() - y.T.flatten()).square().mean()
+
+    model = nn.Sequential(nn.Linear(64, 64), *(nn.Linear(64, 64, bias=False) for _ in range(2)))
+    model[1:].requires_grad_(False)
+    rows = [(torch.randn(64), torch.randn(64)) for _ in range(8)]
+    job = gradmill.export(model, rows, loss=loss, out="job")
+    exact = losses(gradmill.train(job, out="exact", lr=0.01))
+    rounded = losses(gradmill.train(job, out="rounded", lr=0.01, precision=precision))
+    assert rounded != exact
+    assert rounded == pytest.approx(exact, rel=0.02)
+
+
 def centred(x):
     """Centres values near 20000 in four ways, each of which rounding to bf16 would ruin."""
     pooled = F.interpolate(F.avg_pool2d(x, 2), scale_factor=2)
@@ -240,45 +249,34 @@ def centred(x):
     ]
 
 
-def test_a_graph_for_bf16_rounds_only_the_products_of_the_model(caplog):
+def test_bf16_rounds_only_the_products_of_the_model():
     def loss(model, x):
         parts = centred(x + model.bias.view(2, 1, 1))
         return sum(F.linear(part, model.weight).square().mean() for part in parts)
 
     model, rows = nn.Linear(4, 2), [(20000 + 8 * torch.randn(2, 4, 4),) for _ in range(4)]
     job = gradmill.export(model, rows, loss=loss, out="job")
-    assert not operations_of_job() & NEWER
-    assert "older brokers" not in caplog.text
-    with pytest.raises(gradmill.InputError, match='would spoil.*export it with precision="bf16"'):
-        gradmill.train(job, out="spoiled", precision="bf16")
     exact = losses(gradmill.train(job, out="exact"))
-
-    job = gradmill.export(model, rows, loss=loss, out="job", precision="bf16", overwrite=True)
-    assert "uses permute, which older brokers" in caplog.text
     assert [node[0] for node in graph_of_job()["nodes"]].count("matmul") == len(
         centred(rows[0][0][None])
     )
-    assert losses(gradmill.train(job, out="rounded")) == pytest.approx(exact, rel=0.01)
+    rounded = losses(gradmill.train(job, out="rounded", precision="bf16"))
+    assert rounded == pytest.approx(exact, rel=0.01)
 
 
 def free_address():
-    """Returns a local address with two free ports in a row, since a broker also takes the next."""
-    for port in range(10000 + os.getpid() % 10000 * 2, 32000, 2):
-        with socket.socket() as control, socket.socket() as blobs, contextlib.suppress(OSError):
-            control.bind(("127.0.0.1", port))
-            blobs.bind(("127.0.0.1", port + 1))
-            return f"tcp://127.0.0.1:{port}"
-    raise OSError("no free ports")
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return f"tcp://127.0.0.1:{probe.getsockname()[1]}"
 
 
 @pytest.fixture
 def broker(tmp_path, monkeypatch):
-    """Runs a broker with a worker, from the earlier release that GM_RELEASED names if it is set."""
+    """Runs a broker with a worker."""
     for name in ("XDG_CONFIG_HOME", "XDG_CACHE_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
         monkeypatch.setenv(name, str(tmp_path / "home"))
     monkeypatch.setenv("GRADMILL_PRIORITY", "normal")
-    program = os.environ.get("GM_RELEASED", os.environ["GM_PROGRAM"])
-    words = [program, "up", "--listen", free_address()]
+    words = [os.environ["GM_PROGRAM"], "up", "--listen", free_address()]
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as up:
         try:
             assert any("verify.replicate=1" in line for line in up.stdout)
@@ -290,17 +288,13 @@ def broker(tmp_path, monkeypatch):
 
 @pytest.mark.usefixtures("broker")
 @pytest.mark.parametrize("up", ["bilinear", "transposed"])
-def test_older_peers_run_a_graph_that_can_do_without_permute(up):
+def test_a_broker_gives_the_weights_of_local_training(up):
     model, rows = handwritten.UNet(up=up), handwritten.shapes(8)
     job = gradmill.export(model, rows, loss=handwritten.pixel_loss, out="job")
     words = [os.environ["GM_PROGRAM"], "submit", job, "--out", "pooled"]
     submit = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
-    if up == "transposed" and "GM_RELEASED" in os.environ:
-        assert submit.returncode != 0
-        assert "the operation permute" in " ".join(submit.stderr.split())
-    else:
-        assert submit.returncode == 0, submit.stderr
-        assert gradmill.train(job, out="alone").params in submit.stdout + submit.stderr
+    assert submit.returncode == 0, submit.stderr
+    assert gradmill.train(job, out="alone").params in submit.stdout + submit.stderr
 
 
 def test_a_precision_that_does_not_exist_is_refused():

@@ -18,7 +18,6 @@ from conftest import graph_of_job, operations_of_job
 from gradmill._torch import rules, translate
 from torch import nn
 
-NEWER = {"permute", "softmax"}
 SMALL = {"hidden_size": 16, "num_hidden_layers": 2, "num_attention_heads": 2, "num_labels": 5}
 TEXT = {**SMALL, "intermediate_size": 24, "vocab_size": 50, "initializer_range": 0.3}
 
@@ -84,7 +83,7 @@ TEXT_MODELS = {
 def test_text_models(name, trains_like_pytorch):
     make, labels = TEXT_MODELS[name]
     trains_like_pytorch(make(), texts(labels), shards=2)
-    assert not operations_of_job() & NEWER
+    assert not operations_of_job() & {"permute", "softmax"}
 
 
 def test_sentence_embeddings_with_a_contrastive_loss(trains_like_pytorch, caplog):
@@ -152,7 +151,9 @@ def test_image_models(name, trains_like_pytorch):
     graph = json.loads(pathlib.Path("job/graph.json").read_text())
     assert (graph["x"], graph["y"], graph["couples_samples"]) == ("u8", "u32", False)
     assert pathlib.Path("job/x.npy").stat().st_size == 128 + 4 * 3 * 28 * 28
-    assert not operations_of_job() & NEWER
+    # A vision transformer transposes only patches and positions; its attention is one operation.
+    assert [node[0] for node in graph["nodes"]].count("permute") <= 2
+    assert "softmax" not in operations_of_job()
 
 
 class Weights(nn.Module):
@@ -277,9 +278,6 @@ EXPRESSIONS = {
         ),
         *(torch.where(LATER[2].view(4, 1, 1), h, h.tanh()), torch.where(LATER[1, :1], 0.5, h)),
     ],
-}
-# These expressions need the operation `permute` or `softmax`, whatever the precision.
-NEWER_EXPRESSIONS = {
     "permutations": lambda m, h: (
         [
             h.unflatten(3, [2, 3]).permute(0, *order).flatten(1)
@@ -316,18 +314,10 @@ NEWER_EXPRESSIONS = {
 }
 
 
-# These expressions export in two ways: as matmuls with constants in f32, so that older brokers and
-# workers can run them, and with `permute` for bf16.
-TWO_WAYS = ("transposes", "broadcasts", "sums", "repeats and crops")
-
-
-@pytest.mark.parametrize(
-    ("name", "precision"),
-    [(name, "f32") for name in EXPRESSIONS | NEWER_EXPRESSIONS] + [(n, "bf16") for n in TWO_WAYS],
-)
-def test_expressions(name, precision, trains_like_pytorch):
+@pytest.mark.parametrize("name", EXPRESSIONS)
+def test_expressions(name, trains_like_pytorch):
     def loss(model, x):
-        parts = (EXPRESSIONS | NEWER_EXPRESSIONS)[name](model, x * model.w)
+        parts = EXPRESSIONS[name](model, x * model.w)
         # Every element gets a different weight, so that a misplaced one changes the loss.
         weights = [
             torch.arange(p[0].numel()).view(p[0].shape).add(at).cos() for at, p in enumerate(parts)
@@ -335,9 +325,18 @@ def test_expressions(name, precision, trains_like_pytorch):
         return sum((part * weight).mean() for part, weight in zip(parts, weights))
 
     rows = [(torch.randn(4, 6, 6),) for _ in range(4)]
-    trains_like_pytorch(Weights(), rows, loss, lr=1, shards=2, graph_for=precision)
-    assert bool(operations_of_job() & NEWER) == (name in NEWER_EXPRESSIONS or precision == "bf16")
+    trains_like_pytorch(Weights(), rows, loss, lr=1, shards=2)
     assert not graph_of_job()["couples_samples"]
+
+
+def test_a_product_is_transposed_by_swapping_its_operands(trains_like_pytorch):
+    def loss(model, x):
+        product = model.weight @ model.weight.tanh().T * 2
+        return (product.T.flatten() * x).mean()
+
+    trains_like_pytorch(nn.Linear(5, 3), [(torch.randn(9),) for _ in range(4)], loss)
+    operations = [node[0] for node in graph_of_job()["nodes"]]
+    assert (operations.count("matmul"), operations.count("permute")) == (1, 0)
 
 
 def ignoring(y):
