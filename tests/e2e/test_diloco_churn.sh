@@ -1,13 +1,11 @@
 #!/bin/sh
 # A DiLoCo job must give the weights of local training with 1, 3 and 8 workers, while workers and
 # the broker are killed in the middle of rounds, one worker hangs and another cheats. So must a job
-# that moves to another broker, and a LoRA job. GM_E2E_OLDER may name a gradmill that predates
-# DiLoCo, which then takes part as a worker, a buyer and a broker.
+# that moves to another broker, and a LoRA job.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 segments=auto
-older=${GM_E2E_OLDER:-}
 
 # Kills all processes and starts a new broker, which has none of the job's earlier results.
 market_renew() {
@@ -65,8 +63,6 @@ job_ends() { # WHAT
     done
 }
 
-as_older() { (gradmill=$older && "$@"); }
-
 diloco_write job 360 8 60 16
 train_alone job
 
@@ -93,14 +89,7 @@ rm -r "$dir/alone-job"
 diloco_write job 400 2 80 16
 train_alone job
 market_renew
-if [ -n "$older" ]; then
-    "$older" key new "$dir/old.key" >/dev/null
-    gradmill=$older
-    worker_start old
-    gradmill=$1
-fi
 paid_submit "$dir/job.json"
-[ -z "$older" ] || until_true job_says '1 connected device has a gradmill that is too old'
 workers_start 2
 stop_in_replica w1
 until_true job_at 2
@@ -108,11 +97,6 @@ say "ok: the replica of a stopped worker was leased again"
 kill -CONT "$(pid_of w1)"
 ask fetch "$job" --state --out "$dir/way" >/dev/null || fail "the job's state was not fetched"
 job_ends "a worker that hangs"
-if [ -n "$older" ]; then
-    runs old || fail "the older worker has ended"
-    as_older ask status | grep -q "^$job  *done" || fail "an older buyer does not see the job"
-    as_older ask fetch "$job" --out "$dir/old-fetched" 2>&1 | grep -q 'too old' || fail "an older buyer is not told why"
-fi
 
 market_renew
 paid_submit --state "$dir/way"
@@ -145,13 +129,3 @@ until_true grep -q 'job lora: a key that is no longer trusted took part in [1-5]
 ask recheck "$job" --wait >"$dir/recheck.log" 2>&1 || fail "recheck ended with $?"
 rm -r "$dir/fetched"
 same_params "a recheck"
-
-[ -n "$older" ] || exit 0
-finish KILL broker
-rm -rf "$dir/broker"
-gradmill=$older
-broker_start
-gradmill=$1
-ask submit "$dir/job.json" 2>&1 | grep -q 'requires train.diloco, and the broker is too old' ||
-    fail "an older broker was not refused"
-[ -z "$(find "$dir/broker/blobs" -type f -size +1)" ] || fail "an older broker got blobs"

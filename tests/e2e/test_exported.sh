@@ -1,15 +1,13 @@
 #!/bin/sh
 # A model exported from PyTorch, with dropout and frozen tensors, must give the same weights
 # locally, in a private pool, in segments, beside a cheating worker, and when a third party
-# recomputes it. GM_RELEASED may name an earlier release, which then runs the brokers and the
-# workers.
+# recomputes it.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 stored=$(realpath "$(dirname "$0")/../model/exported/tagger")
 market_open "$(realpath "$1")"
 cd "$dir" || exit 1
 export XDG_CACHE_HOME="$dir/cache" XDG_CONFIG_HOME="$dir/settings" GRADMILL_THREADS=1
-current=$gradmill
 
 ends() { # CODE TEXT COMMAND...
     wanted=$1 text=$2 code=0
@@ -18,23 +16,18 @@ ends() { # CODE TEXT COMMAND...
     { [ $code -eq "$wanted" ] && tr -s '\n ' ' ' <said.txt | grep -q -e "$text"; } ||
         fail "$* ended with $code: $(cat said.txt)"
 }
-peer() { # FUNCTION ARGUMENTS
-    gradmill=${GM_RELEASED:-$current}
-    "$@"
-    gradmill=$current
-}
 
 cp -r "$stored" export
 sed -i 's/"steps": 8/"steps": 12, "shards": 2, "eval_every": 6, "eval_batches": 1/; s/"batch": 48/"batch": 16/' export/job.json
 sed 's/"\([a-z_]*\.\(json\|npy\|safetensors\)\)"/"export\/\1"/' export/job.json >job.json
 train_alone job
 
-peer start up up --listen "$address"
+start up up --listen "$address"
 until_true grep -q 'verify.replicate=1' up.log
-peer start member worker --join "$(grep ' invitation .* gradmill worker' up.log | cut -d "'" -f 2)" --dir member
+start member worker --join "$(grep ' invitation .* gradmill worker' up.log | cut -d "'" -f 2)" --dir member
 until_true grep -q 'no task' member.log
 ends 0 "params  *$alone" "$gradmill" submit export/job.json --out pooled
-[ -n "${GM_RELEASED:-}" ] || grep -q 'Less than 0.1 % of the work is beyond the reach of audits' pooled/README.md ||
+grep -q 'Less than 0.1 % of the work is beyond the reach of audits' pooled/README.md ||
     fail "the model card does not say what audits reach"
 cmp pooled/model.safetensors alone-job/model.safetensors || fail "the pool gives another file"
 cmp pooled/config.json export/graph.json || fail "the result lacks its graph"
@@ -55,17 +48,17 @@ ends 7 'config.* another digest' "$gradmill" verify pooled --input folder=export
 cp "$stored/graph.json" export
 
 port_draw
-peer broker_start
-peer worker_start house
-honest_start() { [ -e a.pid ] || peer worker_start a --level scalar; }
+broker_start
+worker_start house
+honest_start() { [ -e a.pid ] || worker_start a --level scalar; }
 after_ban=honest_start
 liar_convict scaled "shards beside a liar" job_submit job
 finish TERM a
 finish TERM house
 finish TERM broker
 
-peer broker_start --segments always --segment-time 100ms
-peer worker_start house --no-segments
-peer worker_start a
+broker_start --segments always --segment-time 100ms
+worker_start house --no-segments
+worker_start a
 job_until job grep -q ': ran [0-9]* step' a.log
 [ "$(job_number rejected)" -eq 0 ] || fail "an honest segment was rejected"

@@ -1,14 +1,13 @@
 #!/bin/sh
 # Three sites train exported models with dropout and frozen tensors, without PyTorch. Under secure aggregation the model
-# learns, and its frozen table travels to each site once and never back. GM_RELEASED names an earlier release, which
-# then runs the broker and the workers.
+# learns, and its frozen table travels to each site once and never back.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 tagger=$(realpath "$(dirname "$0")/../model/exported/tagger")
 market_open "$(realpath "$1")"
 cd "$dir" || exit 1
 export XDG_CACHE_HOME="$dir/cache" XDG_CONFIG_HOME="$dir/settings" GRADMILL_THREADS=1
-current=$gradmill table_bytes=1048576
+table_bytes=1048576
 
 refused() { # TEXT COMMAND...
     text=$1
@@ -69,10 +68,8 @@ cat >buyer/job.json <<END
              "optimizer": { "name": "sgd", "lr": 1 } } }
 END
 
-gradmill=${GM_RELEASED:-$current}
 broker_start --http 127.0.0.1:0
 for name in house site1 site2 site3; do worker_start $name; done
-gradmill=$current
 
 # The swapped graph would misread the records, although their types and shapes match. The coupled
 # one cannot be trained one record at a time.
@@ -88,8 +85,7 @@ for site in 1 2 3; do
     [ "$("$gradmill" data show ids$site --dir site$site --json | number_field steps)" = 12 ] || fail "site $site missed a round"
 done
 # The table is sent four times: to each site, and to the trusted worker for the validation loss.
-# Sites of an earlier release fetch it in every round.
-[ -n "${GM_RELEASED:-}" ] || [ $(($(blob_bytes out) / table_bytes)) -eq 4 ] || fail "the broker has sent $(blob_bytes out) bytes"
+[ $(($(blob_bytes out) / table_bytes)) -eq 4 ] || fail "the broker has sent $(blob_bytes out) bytes"
 [ $(($(blob_bytes in) / table_bytes)) -eq 1 ] || fail "the broker has received $(blob_bytes in) bytes"
 ! grep -aq table result/model.safetensors || fail "the result has the frozen table"
 for line in 'person-level differential privacy' 'Sites: 3' 'at most 12' 'Clipping norm: 1' 'Secure aggregation: yes'; do

@@ -1,7 +1,7 @@
 #!/bin/sh
 # A worker with too little memory to keep all of a task's activations still gets the task,
-# recomputes them, and is audited and paid. The job must give the weights of `train`. GM_RELEASED
-# may name an earlier release, which must get no such task.
+# recomputes them, and is audited and paid. The job must give the weights of `train`. A worker
+# that lacks the memory even for that must get no task.
 # shellcheck disable=SC1091,SC2154,SC2034 # what market.sh sets and reads
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -42,14 +42,13 @@ finish TERM broker
 broker_start --price 1000000
 until_true told "waits for a.* worker with $least MiB"
 
+# This worker is one MiB short, and asks for the waiting tasks before any other can take them.
+worker_start short --memory "$((least - 1))MiB"
+short_has_asked() { grep -q 'no task' "$dir/short.log" || has_token short lease; }
+until_true short_has_asked
+
 # A worker with little memory computes the gradients, since the trusted worker has no room for them
 # yet.
-if [ -n "${GM_RELEASED:-}" ]; then
-    current=$gradmill gradmill=$GM_RELEASED
-    worker_start released --memory "${least}MiB"
-    gradmill=$current
-    until_true grep -q "with a newer gradmill $least MiB are enough" "$dir/released.log"
-fi
 worker_start small --memory "${offloaded}MiB" --host-memory "${host}MiB"
 until_true offered '"host_memory_bytes":[1-9]'
 offered '"fits":\[\],"fits_with_host_memory":\[\]' || fail "offers does not say what fits"
@@ -68,7 +67,8 @@ has_token small challenge || fail "the small worker was not audited"
 awk -v earned="$(account_of small earned)" 'BEGIN { exit !(earned > 0) }' ||
     fail "the small worker was not paid: $(operate account "$dir/small.key.pub" --json)"
 ! grep -e 'bytes allowed' "$dir/small.log" "$dir/house.log" || fail "a task did not fit"
-! has_token released lease || fail "an earlier release got a task that does not fit it"
+! has_token short lease || fail "a worker got a task that does not fit it"
+finish TERM short
 
 # Fault injection that changes the program needs no more memory than honest work.
 finish TERM small
