@@ -22,7 +22,6 @@ spec:
   selector: {app: gradmill-broker}
   ports:
     - {name: control, port: 7700}
-    # For workers and buyers of older versions, add port 7701 and remove --one-port below.
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -60,7 +59,7 @@ spec:
               cat /market/broker.key >own.key
               [ ! -e state/log/log.key ] || chmod 600 state/log/log.key
               exec gradmill broker --key own.key --house /market/house.key.pub --listen tcp://0.0.0.0:7700 \
-                  --dir state --blobs "$BLOBS" --standby --one-port
+                  --dir state --blobs "$BLOBS" --standby
           workingDir: /home/gradmill/broker
           env:
             - name: GRADMILL_STORE # an option would show its password in the process list
