@@ -47,8 +47,8 @@ static void help_print(FILE *stream)
     (void)fputc('\n', stream);
     gm_screen_say(stream, 0,
                   "gradmill VERB --help describes a verb, and --help-all lists all of its options. "
-                  "GRADMILL_BROKER, _BROKER_KEY, _KEY, _JOIN, _PROXY, _DEVICE, _THREADS and "
-                  "a worker's _PRIORITY set the options of those names.\n"
+                  "GRADMILL_BROKER, _BROKER_KEY, _KEY, _JOIN, _PROXY, _DEVICE, _THREADS, "
+                  "a worker's _PRIORITY and a broker's _STORE set the options of those names.\n"
                   "\n"
                   "Exit codes: 0 done, 2 wrong usage, 3 bad input, 4 files or disk, 5 memory or "
                   "device, 6 network, 7 refused or not trusted, 8 diverged, 9 cancelled, 75 "
@@ -106,7 +106,6 @@ static int verb_run(const struct gm_verb *verb, int argc, char **argv)
         return 0;
     }
     if (status == GM_OK) {
-        gm_environment_tell(&args, warning_print, &args);
         gm_forms_tell(&args, verb->form != NULL ? verb->form(&args) : "", warning_print, &args);
         status = verb->run != NULL ? verb->run(&args, &err)
                                    : gm_broker_call_run(&args, verb->passed, verb->at_broker, &err);

@@ -142,9 +142,7 @@ static enum gm_status folders_open(gradmill_worker *worker, struct gm_error *err
     GM_TRY(gm_blob_store_open(worker->blobs, disk_bytes, &worker->config.store, err));
     if (automatic)
         disk_quota_choose(worker, worker->cache.folder);
-    GM_TRY(gm_site_open(dir, &worker->config.site, err));
-    gm_site_old_secagg_warn(worker->config.site, dir, &worker->log);
-    return GM_OK;
+    return gm_site_open(dir, &worker->config.site, err);
 }
 
 static void warning_log(void *ctx, const char *text)

@@ -89,7 +89,8 @@ refused 7 'a different settlement' "$gradmill" claim "$claim" --rpc "$url"
 [ -z "$(rpc test_send "[0,\"$payout\",\"$(field "$dir/settled.json" data)\"]")" ] || fail "the contract refused the root"
 refused 6 'can be claimed from' "$gradmill" claim "$claim" --rpc "$url"
 rpc test_later '[259201]' >/dev/null
-"$gradmill" claim "$claim" --rpc "$url" --json >"$dir/claim.json" || fail "no claim"
+refused 2 'a URL on standard input' "$gradmill" claim "$claim" --rpc - </dev/null
+echo "$url" | "$gradmill" claim "$claim" --rpc - --json >"$dir/claim.json" || fail "no claim"
 data=$(field "$dir/claim.json" data)
 [ -z "$(rpc test_send "[4,\"$(field "$dir/claim.json" to)\",\"$data\"]")" ] || fail "the contract refused the claim"
 "$gradmill" claim "$claim" --rpc "$url" >"$dir/said.txt" || fail "a claim that is done is no fault"

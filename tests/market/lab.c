@@ -194,6 +194,8 @@ static void sites_make(struct gm_recipe *recipe, bool secure)
     recipe->site_count = recipe->shard_count;
     recipe->sites = calloc(recipe->site_count, sizeof *recipe->sites);
     recipe->keys = secure ? calloc(recipe->site_count, sizeof *recipe->keys) : NULL;
+    if (secure)
+        recipe->sum_version = GM_SECAGG_V2;
     for (uint32_t i = 0; i < recipe->site_count; i++) {
         const uint8_t seed[GM_KEY_SIZE] = {(uint8_t)(i + 1)};
         struct gm_key key;

@@ -8,6 +8,7 @@
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 #include "job/cost.h"
+#include "job/secagg.h"
 #include "rules/audit.h"
 #include "rules/fit.h"
 #include "trust/token/token.h"
@@ -246,6 +247,7 @@ enum gm_status gm_broker_job_open(const struct gm_broker *broker, struct gm_brok
     else if (job->programs.gradient == NULL)
         GM_TRY(gm_recipe_programs_load(&job->recipe, &broker->config.blobs.lookup, &job->programs,
                                        err));
+    GM_TRY(gm_secagg_version_check(&job->recipe, err));
     if (!job->memory_lowered)
         GM_TRY(memory_lower(broker, job, err));
     return data_check(broker, &job->recipe, err);

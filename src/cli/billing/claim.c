@@ -1,5 +1,6 @@
 /* gradmill claim: what an address can claim from the smart contract, and the transaction for it. */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "cli/json_print.h"
@@ -36,14 +37,30 @@ static enum gm_status claim_print(const struct gm_args *args,
     return GM_OK;
 }
 
+enum { URL_CHARS = 4096 };
+
+/* An endpoint's URL often holds an API key, which other users could read in an argument. */
+static enum gm_status url_read(const struct gm_args *args, char line[static URL_CHARS],
+                               const char **url, struct gm_error *err)
+{
+    GM_TRY(gm_args_required(args, "--rpc", url, err));
+    if (strcmp(*url, "-") != 0)
+        return GM_OK;
+    if (fgets(line, URL_CHARS, stdin) == NULL)
+        return gm_error_set(err, GM_USAGE, "--rpc: expected a URL on standard input");
+    line[strcspn(line, "\r\n")] = '\0';
+    *url = line;
+    return GM_OK;
+}
+
 static enum gm_status claim_run(const struct gm_args *args, struct gm_error *err)
 {
     struct gm_settlement_claim file;
     struct gm_payout_amount claimed;
     const char *url;
-    char *data;
+    char line[URL_CHARS], *data;
     GM_TRY(gm_settlement_read(args->operands[0], &file, err));
-    GM_TRY(gm_args_required(args, "--rpc", &url, err));
+    GM_TRY(url_read(args, line, &url, err));
     if (file.contract.chain == GM_CHAIN_SOLANA)
         return gm_error_set(err, GM_UNSUPPORTED,
                             "%s is a Solana claim: gradmill-solana status shows what the operator "
@@ -57,7 +74,7 @@ static enum gm_status claim_run(const struct gm_args *args, struct gm_error *err
 }
 
 static const struct gm_option claim_options[] = {
-    {"--rpc", "URL", "a JSON-RPC endpoint of the chain", NULL},
+    {"--rpc", "URL", "a JSON-RPC endpoint of the chain; \"-\" reads it from standard input", NULL},
     {"--json", NULL, "print a JSON object", NULL},
     {NULL, NULL, NULL, NULL},
 };

@@ -164,6 +164,6 @@ enum gm_status gm_exported_precision_check(const struct gm_composed *composed, s
         GM_UNSUPPORTED, err,
         "%s would spoil this model: its graph transposes, sums or broadcasts by matrix products, "
         "and rounding those to bf16 changes the gradient by %.0f %%; leave this out to train in "
-        "f32, or export it with precision=\"bf16\" to keep all but interpolations exact",
+        "f32, or export it again to keep all but interpolations exact",
         gm_profile_name(job->profile), 100 * c.products_error);
 }
