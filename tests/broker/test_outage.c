@@ -41,6 +41,7 @@ Test(trouble, a_full_disk_is_said_loses_nothing_and_passes)
     ask.lease_ask.request[0] = 1;
     ask.lease_ask.memory_bytes = 1 << 30;
     ask.lease_ask.profiles = GM_PROFILES_ALL;
+    memset(ask.lease_ask.operations, 0xff, GM_OPERATIONS_BYTES);
     disk_limit(4096, &prior);
     gm_person_ask(&house, &ask, &reply);
     cr_assert_eq(setrlimit(RLIMIT_FSIZE, &prior), 0);
@@ -226,6 +227,7 @@ Test(trouble, a_broken_rule_stops_the_broker_and_stores_nothing)
     ask.lease_ask.request[0] = 1;
     ask.lease_ask.memory_bytes = 1 << 30;
     ask.lease_ask.profiles = GM_PROFILES_ALL;
+    memset(ask.lease_ask.operations, 0xff, GM_OPERATIONS_BYTES);
     gm_person_ask(&house, &ask, &reply);
     cr_assert_eq(reply.message.type, GM_MESSAGE_ERROR);
     cr_assert_eq(reply.message.error.status, GM_BUSY, "it is worth to come back");

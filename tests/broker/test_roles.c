@@ -101,7 +101,8 @@ static const struct row {
 /* These message types are not requests. FEATURES is answered by the session layer, and never
    reaches the broker. */
 static const char no_requests[] =
-    " error ok features hello_ok lease lease_none heartbeat_ok receipt verdict committed submitted"
+    " error ok unnumbered protocol welcome"
+    " hello_ok lease lease_none heartbeat_ok receipt verdict committed submitted"
     " job_info job_listed feeds state_info broker_info job_audit kept result worker_info terms "
     "account"
     " page"

@@ -8,8 +8,8 @@
    A program shifts "y" until one list's blocks lie at the ends of the rows. A single operation then
    extracts the list from the data, so that audits still cover it.
 
-   Tasks that share prefixes only go to newer peers, whose slice_cols accepts u32, so their lists
-   are simply stored one after another. */
+   Tasks that share prefixes use slice_cols on u32, so their lists are simply stored one after
+   another. */
 #include "core/packed/packed.h"
 
 #include <assert.h>
