@@ -1,5 +1,6 @@
 gm_library(NAME gm_broker FOLDER broker
   SOURCES broker.c decode.c flush.c heartbeat.c hello.c partitions.c restore.c
+    migrate.c migrate_19.c migrate_protocol.c
     billing/anonymous.c
     billing/stake.c billing/budget.c billing/credits.c billing/history.c billing/income.c billing/ledger.c
     billing/pay.c billing/payout.c billing/price.c billing/request.c billing/settle.c billing/terms.c

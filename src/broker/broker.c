@@ -33,6 +33,7 @@
 #include "broker/members/expel.h"
 #include "broker/members/records.h"
 #include "broker/members/requests.h"
+#include "broker/migrate.h"
 #include "broker/partitions.h"
 #include "broker/report/explain.h"
 #include "broker/report/info.h"
@@ -159,6 +160,7 @@ void gm_broker_free(struct gm_broker *broker)
     gm_mem_free(broker->parked);
     gm_mem_free(broker->disputes);
     gm_broker_members_free(broker);
+    gm_broker_migration_free(broker);
     gm_mem_free(broker);
 }
 
@@ -198,14 +200,6 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
         lease_resume(&broker->config, broker->leases[i], now);
     for (size_t i = 0; i < broker->staged_count; i++)
         broker->staged[i]->since_mono_ms = now.mono_ms;
-    for (size_t i = 0; i < broker->worker_count; i++) {
-        /* Earlier versions held pay back that came after the ban. */
-        struct gm_broker_worker *worker = broker->workers[i];
-        if (worker->banned && gm_broker_escrow_held(&worker->escrow) > 0) {
-            gm_broker_escrow_void(&worker->escrow);
-            gm_broker_mark_set(&worker->mark);
-        }
-    }
     broker->house_mono_ms = broker->loaded_mono_ms = broker->presence_mono_ms = now.mono_ms;
     broker->absence.suspended_ms = now.suspended_ms;
     broker->checks_wanted = true;
@@ -481,10 +475,12 @@ static enum gm_status reconcile(struct gm_broker *broker)
     if (broker->reconciled)
         return GM_OK;
     broker->reconciled = true;
+    GM_TRY(gm_broker_migration_begin(broker));
     GM_TRY(gm_broker_missing_begin(broker));
     GM_TRY(gm_broker_bans_enforce(broker));
     GM_TRY(gm_broker_disputes_reconcile(broker));
     GM_TRY(gm_broker_restore_reconcile(broker));
+    GM_TRY(gm_broker_migration_finish(broker));
     GM_TRY(gm_broker_members_begin(broker));
     return gm_broker_expel(broker);
 }

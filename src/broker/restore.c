@@ -417,6 +417,18 @@ static enum gm_status orphan_refund(struct gm_broker *broker, const struct gm_br
     return status;
 }
 
+enum gm_status gm_broker_restore_budgets_refund(struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->ledger.account_count; i++) {
+        const struct gm_broker_account *account = broker->ledger.accounts[i];
+        const struct gm_broker_id job = gm_broker_id_of(account->row.account.bytes + 1);
+        if (account->row.account.bytes[0] == GM_ACCOUNT_JOB && account->nano != 0 &&
+            gm_broker_job_find(broker, &job) == NULL)
+            GM_TRY(orphan_refund(broker, &job, NULL));
+    }
+    return GM_OK;
+}
+
 /* Refunds all jobs that the ledger has and the backup lacks. It skips those that were removed
    before the backup, which have no budget and can only have received refunds since. */
 static enum gm_status orphans_refund(struct gm_broker *broker,
@@ -428,14 +440,7 @@ static enum gm_status orphans_refund(struct gm_broker *broker,
             gm_broker_job_find(broker, &history->job) == NULL)
             GM_TRY(orphan_refund(broker, &history->job, history));
     }
-    for (size_t i = 0; i < broker->ledger.account_count; i++) {
-        const struct gm_broker_account *account = broker->ledger.accounts[i];
-        const struct gm_broker_id job = gm_broker_id_of(account->row.account.bytes + 1);
-        if (account->row.account.bytes[0] == GM_ACCOUNT_JOB && account->nano != 0 &&
-            gm_broker_job_find(broker, &job) == NULL)
-            GM_TRY(orphan_refund(broker, &job, NULL));
-    }
-    return GM_OK;
+    return gm_broker_restore_budgets_refund(broker);
 }
 
 /* ---- bans that a failover has lost ---- */
@@ -509,9 +514,8 @@ static enum gm_status recent_posting_add(void *ctx, const struct gm_posting_toke
 
 static enum gm_status restored_state_reconcile(struct gm_broker *broker, struct recent *recent)
 {
-    /* Even without a restore, earlier versions may have left budgets of lost jobs behind. */
     if (!broker->restored.pending)
-        return orphans_refund(broker, &recent->histories);
+        return GM_OK;
     /* Open segments are ended, since their workers may know audit nonces of steps that the restored
        broker has not seen. */
     for (size_t i = 0; i < broker->lease_count; i++) {

@@ -11,6 +11,8 @@
 enum gm_status gm_broker_restore_reconcile(struct gm_broker *broker) GM_MUST_USE;
 /* Refunds buyers for work that the restore has lost, as far as the operator's balance allows. */
 enum gm_status gm_broker_restore_refund(struct gm_broker *broker) GM_MUST_USE;
+/* Refunds the jobs that have a budget in the ledger, but are not stored. */
+enum gm_status gm_broker_restore_budgets_refund(struct gm_broker *broker) GM_MUST_USE;
 struct gm_cbor_reader;
 enum gm_status gm_broker_restored_load(struct gm_broker *broker, const struct gm_entry_key *key,
                                        struct gm_cbor_reader *r) GM_MUST_USE;

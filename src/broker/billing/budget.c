@@ -171,7 +171,7 @@ static bool recheck_exceeds_redo(const struct gm_broker *broker, const struct gm
 }
 
 /* Returns whether redone work already exceeds its limit. That can happen because the steps that a
-   fed job drops count at once, as did the rollbacks of earlier releases. */
+   fed job drops count at once. */
 static bool is_over_redo_limit(const struct gm_broker_job *job)
 {
     return !recheck_is_approved(job) && job->budget.redone_nano > redo_limit_nano(job);

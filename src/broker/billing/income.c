@@ -62,14 +62,6 @@ void gm_broker_income_forfeit(struct gm_broker_income *income, uint64_t nano)
     }
 }
 
-/* Returns the total fee taken from a worker's pay. Earlier versions did not add up fees, so the pay
-   that they released counts at today's rate. */
-static uint64_t total_fee_nano(const struct gm_broker *broker, const struct gm_broker_pay *pay)
-{
-    const uint64_t uncounted = pay->escrow.released - pay->income.released_nano;
-    return pay->income.fee_nano + (uint64_t)((wide)uncounted * broker->config.fee_ppm / GM_PPM);
-}
-
 static void disputed_pay_sum(const struct gm_broker *broker, const struct gm_key_public *key,
                              struct gm_msg_earnings *out)
 {
@@ -108,7 +100,7 @@ enum gm_status gm_broker_earnings_ask(struct gm_broker *broker,
     reply.earnings = (struct gm_msg_earnings){
         .earned_nano = gm_broker_escrow_held(&pay.escrow) + pay.escrow.released,
         .held_nano = gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_HELD, key.bytes)),
-        .fee_nano = total_fee_nano(broker, &pay),
+        .fee_nano = pay.income.fee_nano,
         .fee_ppm = broker->config.fee_ppm,
         .currency = gm_message_text(broker->config.currency),
         .unix_s = pay.income.unix_s,

@@ -282,16 +282,6 @@ enum gm_status gm_broker_ledger_tick(struct gm_broker *broker)
 
 /* ---- requests ---- */
 
-bool gm_broker_order_is_recorded(const struct gm_broker *broker,
-                                 const uint8_t request[static GM_ID_BYTES])
-{
-    for (size_t i = 0; i < broker->ledger.order_count; i++) {
-        if (memcmp(broker->ledger.orders[i]->request.bytes, request, GM_ID_BYTES) == 0)
-            return true;
-    }
-    return false;
-}
-
 static enum gm_status order_add(struct gm_broker *broker, uint64_t number,
                                 struct gm_broker_order **out)
 {

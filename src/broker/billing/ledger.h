@@ -36,13 +36,9 @@ enum gm_status gm_broker_log_leaf_append(struct gm_broker *broker,
 /* Writes the day's account changes to the transparency log once that day is over. */
 enum gm_status gm_broker_ledger_tick(struct gm_broker *broker) GM_MUST_USE;
 
-/* Returns whether `request` is the id of one of the newest deposits and withdrawals (orders). These
-   ids are kept so that orders can be posted again if a failover loses them. Earlier versions
-   recognized all repeated requests by them alone (request.h). */
-bool gm_broker_order_is_recorded(const struct gm_broker *broker,
-                                 const uint8_t request[static GM_ID_BYTES]);
-/* Records the request id of a deposit or withdrawal. Its posting must follow at once, because the
-   id is stored under that posting's number. */
+/* Records the request id of a deposit or withdrawal (an order), so that it can be posted again if a
+   failover loses it. Its posting must follow at once, because the id is stored under that posting's
+   number. */
 enum gm_status gm_broker_order_id_record(struct gm_broker *broker,
                                          const uint8_t request[static GM_ID_BYTES]) GM_MUST_USE;
 

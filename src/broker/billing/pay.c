@@ -313,10 +313,8 @@ enum gm_status gm_broker_pay_release(struct gm_broker *broker, struct gm_broker_
     const struct gm_broker_fee shared = gm_broker_release_fee_split(broker, worker, fee, due, held);
     assert(shared.back + shared.burnt <= fee && due <= held);
     const uint64_t kept = fee - shared.back;
-    if (pay->income.unix_s != 0) {
-        pay->income.released_nano += due;
-        pay->income.fee_nano += kept;
-    }
+    pay->income.released_nano += due;
+    pay->income.fee_nano += kept;
     GM_TRY(escrow_lots_pay_out(broker, worker, due, kept));
     return escrow_release_post(broker, worker, due - kept, kept - shared.burnt, shared.burnt);
 }

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/os/clock.h"
-#include "broker/billing/ledger.h"
 #include "broker/state/records/record.h"
 #include "broker/state/reply.h"
 #include "trust/blake3/blake3.h"
+#include "trust/cbor/cbor.h"
 #include "trust/request_id.h"
 
 enum { CLAIM_MINUTES = 30 };
@@ -39,22 +39,87 @@ static struct gm_request_id request_id_from_note(const struct gm_msg_credit *cre
     return gm_request_id_of_note(credit->key, credit->nano, credit->out != 0, credit->note);
 }
 
-/* Hashes a request's arguments. The hash is stored, so the message is encoded with a fixed set of
-   features, and fields that later versions add do not change it. A CREDIT request is hashed as its
-   ledger entry records it, because it is posted again from there after a failover. */
-static enum gm_status arguments_hash(const struct gm_message *message, struct gm_hash *out)
+/* ---- the hash of a request's arguments ---- */
+
+/* The hash is stored for ever, so its input has an encoding of its own, which must never change: a
+   CBOR map, whose key 0 holds one of these numbers. A new argument needs a new key, which is left
+   out while the argument has its default. */
+enum { KIND_SUBMIT = 30, KIND_BUDGET = 67, KIND_BOND = 82 };
+
+static void number_put(struct gm_buf *out, uint64_t key, uint64_t number)
 {
-    const bool recheck = message->type == GM_MESSAGE_BUDGET && message->budget.recheck != 0;
-    const bool workers =
-        message->type == GM_MESSAGE_SUBMIT && message->submit.workers.size_bytes > 0;
-    const bool second = message->type == GM_MESSAGE_SUBMIT && message->submit.second.size_bytes > 0;
-    (void)recheck, (void)workers, (void)second;
+    gm_cbor_put_u64(out, key);
+    gm_cbor_put_u64(out, number);
+}
+
+static void bytes_put(struct gm_buf *out, uint64_t key, const uint8_t *data, size_t size_bytes)
+{
+    gm_cbor_put_u64(out, key);
+    gm_cbor_put_bytes(out, data, size_bytes);
+}
+
+static void submit_encode(const struct gm_msg_submit *submit, struct gm_buf *out)
+{
+    const bool workers = submit->workers.size_bytes > 0, second = submit->second.size_bytes > 0;
+    gm_cbor_put_map(out, 7 + 2 * (size_t)workers + second);
+    number_put(out, 0, KIND_SUBMIT);
+    bytes_put(out, 1, submit->request, GM_ID_BYTES);
+    bytes_put(out, 2, submit->recipe, GM_ROOT_BYTES);
+    number_put(out, 3, submit->budget_nano);
+    number_put(out, 4, submit->price_max);
+    number_put(out, 5, submit->redo_ppm);
+    bytes_put(out, 6, submit->payees.data, submit->payees.size_bytes);
+    if (workers) {
+        number_put(out, 7, submit->priority);
+        bytes_put(out, 8, submit->workers.data, submit->workers.size_bytes);
+    }
+    if (second)
+        bytes_put(out, 9, submit->second.data, submit->second.size_bytes);
+}
+
+static void budget_encode(const struct gm_msg_budget *budget, struct gm_buf *out)
+{
+    gm_cbor_put_map(out, 6 + (size_t)(budget->recheck != 0));
+    number_put(out, 0, KIND_BUDGET);
+    bytes_put(out, 1, budget->request, GM_ID_BYTES);
+    bytes_put(out, 2, budget->job, GM_ID_BYTES);
+    number_put(out, 3, budget->nano);
+    number_put(out, 4, budget->price_max);
+    number_put(out, 5, budget->redo_ppm);
+    if (budget->recheck != 0)
+        number_put(out, 6, budget->recheck);
+}
+
+static void bond_encode(const struct gm_msg_bond *bond, struct gm_buf *out)
+{
+    gm_cbor_put_map(out, 4);
+    number_put(out, 0, KIND_BOND);
+    bytes_put(out, 1, bond->request, GM_ID_BYTES);
+    number_put(out, 2, bond->nano);
+    number_put(out, 3, bond->out);
+}
+
+enum gm_status gm_broker_request_hash(const struct gm_message *message, struct gm_hash *out)
+{
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_WIRE_CONTROL_BYTES_MAX);
-    if (message->type == GM_MESSAGE_CREDIT)
+    switch (message->type) {
+    case GM_MESSAGE_CREDIT:
+        /* A credit is hashed as its ledger entry records it, because it is posted again from there
+           after a failover. */
         gm_buf_append(&bytes, request_id_from_note(&message->credit).bytes, GM_REQUEST_ID_BYTES);
-    const enum gm_status status =
-        message->type == GM_MESSAGE_CREDIT ? bytes.status : gm_message_encode(message, &bytes);
+        break;
+    case GM_MESSAGE_BUDGET:
+        budget_encode(&message->budget, &bytes);
+        break;
+    case GM_MESSAGE_BOND:
+        bond_encode(&message->bond, &bytes);
+        break;
+    default:
+        submit_encode(&message->submit, &bytes);
+        break;
+    }
+    const enum gm_status status = bytes.status;
     if (status == GM_OK)
         *out = gm_blake3_derive("gradmill 2026-12-26 request 1", bytes.data, bytes.size_bytes);
     gm_buf_fini(&bytes);
@@ -106,20 +171,18 @@ static enum gm_status quota_check(struct gm_broker *broker, bool *refused)
 
 /* ---- ids ---- */
 
-/* Finds whether an earlier version handled this id, since a retry may arrive after an upgrade. That
-   version left only an order (ledger.h) without a sender, whereas this version's orders also have a
-   request record under the operator's key. */
-static enum gm_status legacy_request_find(const struct gm_broker *broker,
-                                          const uint8_t id[static GM_ID_BYTES], bool *found)
+/* In the place of a hash, this says that the request's arguments are not known. */
+static const uint8_t unknown_arguments[GM_HASH_SIZE];
+
+enum gm_status gm_broker_request_id_record(struct gm_broker *broker,
+                                           const struct gm_key_public *sender,
+                                           const uint8_t id[static GM_ID_BYTES], bool *added)
 {
     struct gm_broker_record record;
-    *found = false;
-    if (!gm_broker_order_is_recorded(broker, id))
-        return GM_OK;
-    GM_TRY(
-        gm_broker_record_find(broker, request_key(&broker->config.key->public_key, id), &record));
-    *found = !record.found;
-    return GM_OK;
+    GM_TRY(gm_broker_record_find(broker, request_key(sender, id), &record));
+    *added = !record.found;
+    return *added ? gm_broker_record_put(broker, request_key(sender, id), unknown_arguments)
+                  : GM_OK;
 }
 
 enum gm_status gm_broker_request_replay(struct gm_broker *broker, const struct gm_message *done,
@@ -130,15 +193,15 @@ enum gm_status gm_broker_request_replay(struct gm_broker *broker, const struct g
     struct gm_broker_record record;
     struct gm_hash hash;
     GM_TRY(gm_broker_record_find(broker, request_key(&event->peer, id), &record));
-    *answered = record.found;
-    if (*answered) {
-        GM_TRY(arguments_hash(event->message, &hash));
+    const bool known = memcmp(record.bytes, unknown_arguments, GM_HASH_SIZE) != 0;
+    /* The id alone cannot answer a submission, which is recognized by its job. */
+    *answered = record.found && (known || event->message->type != GM_MESSAGE_SUBMIT);
+    if (known) {
+        GM_TRY(gm_broker_request_hash(event->message, &hash));
         if (memcmp(record.bytes, hash.bytes, GM_HASH_SIZE) != 0)
             return gm_broker_refuse(broker, GM_EXISTS,
                                     "this id was already used with other arguments or for another "
                                     "command; nothing was booked now");
-    } else if (event->message->type != GM_MESSAGE_SUBMIT) {
-        GM_TRY(legacy_request_find(broker, id, answered));
     }
     return *answered ? gm_broker_out_reply(broker->out, event->handle, done)
                      : quota_check(broker, answered);
@@ -149,7 +212,7 @@ enum gm_status gm_broker_request_record(struct gm_broker *broker)
     const struct gm_key_public *sender = &broker->event->peer;
     const struct gm_message *message = broker->event->message;
     struct gm_hash hash;
-    GM_TRY(arguments_hash(message, &hash));
+    GM_TRY(gm_broker_request_hash(message, &hash));
     if (message->type == GM_MESSAGE_CREDIT && message->credit.note.size_bytes != 0)
         GM_TRY(gm_broker_record_put(
             broker, request_key(sender, request_id_from_note(&message->credit).bytes), hash.bytes));

@@ -19,5 +19,14 @@ enum gm_status gm_broker_request_record(struct gm_broker *broker) GM_MUST_USE;
    reserves the id for that partition. */
 enum gm_status gm_broker_request_ask(struct gm_broker *broker,
                                      const struct gm_msg_request_ask *ask) GM_MUST_USE;
+/* Records the id of a request whose arguments are not known, so that any retry counts as done.
+ *added is cleared if the id has a record already. */
+enum gm_status gm_broker_request_id_record(struct gm_broker *broker,
+                                           const struct gm_key_public *sender,
+                                           const uint8_t id[static GM_ID_BYTES],
+                                           bool *added) GM_MUST_USE;
+/* Hashes the arguments of a SUBMIT, BUDGET, BOND or CREDIT request, as its record holds them. */
+enum gm_status gm_broker_request_hash(const struct gm_message *message,
+                                      struct gm_hash *out) GM_MUST_USE;
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "broker/migrate.h"
 #include "broker/server/backup/backup.h"
 #include "broker/server/backup/dry_run.h"
 #include "broker/server/backup/snapshot.h"
@@ -55,7 +56,7 @@ static enum gm_status entry_read(void *ctx, const struct gm_entry *entry, struct
     struct reading *reading = ctx;
     struct gm_error fault = {.text = ""};
     reading->restored = reading->restored || entry->key.kind == GM_ENTRY_RESTORED;
-    const enum gm_status status = gm_broker_load(reading->broker, entry, &fault);
+    const enum gm_status status = gm_broker_migration_load(reading->broker, entry, &fault);
     if (gm_broker_passes(status))
         return gm_error_set(err, status, "%s", gm_status_sentence(status));
     if (status != GM_OK)
@@ -104,6 +105,7 @@ static enum gm_status state_check(struct gm_store *state, struct gm_broker *brok
     /* Any further errors would only be consequences of this damage. */
     if (health->damage_count > 0)
         return GM_OK;
+    GM_TRY(gm_broker_store_format_read(state, broker, err));
     GM_TRY(gm_store_scan(state, entry_read, &reading, err));
     GM_TRY(ledger_check(state, health, err));
     if (health->damage_count > 0)

@@ -68,11 +68,6 @@ static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct
     return gm_store_apply(ctx, entry, 1, err);
 }
 
-static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
-{
-    return gm_broker_load(ctx, entry, err);
-}
-
 /* Gives the broker one event that needs no reply, and then checks all of its invariants. */
 static enum gm_status trial_step_run(struct gm_broker *broker, struct gm_broker_time now,
                                      struct gm_error *err)
@@ -98,7 +93,7 @@ static enum gm_status broker_start(struct gm_store *copy, const struct gm_broker
     struct gm_broker *broker = NULL;
     config.books = (struct gm_broker_books){copy, gm_broker_ledger_query};
     GM_TRY(gm_broker_new(&config, &broker, err));
-    enum gm_status status = gm_store_scan(copy, entry_load, broker, err);
+    enum gm_status status = gm_broker_store_load(copy, broker, err);
     if (status == GM_OK)
         status = gm_broker_load_finish(broker, now, err);
     if (status == GM_OK)
@@ -110,10 +105,14 @@ static enum gm_status broker_start(struct gm_store *copy, const struct gm_broker
 enum gm_status gm_broker_dry_run(struct gm_store *state, const char *log_folder,
                                  const struct gm_broker_config *rules, struct gm_error *err)
 {
+    const struct gm_entry_key format = {.kind = GM_ENTRY_VERSION};
+    const struct gm_entry_key end = {.kind = GM_ENTRY_PROTOCOL + 1};
     struct gm_store *copy = NULL;
     if (gm_store_mem_open(&copy) != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     enum gm_status status = gm_store_scan(state, entry_copy, copy, err);
+    if (status == GM_OK)
+        status = gm_store_range(state, &format, &end, entry_copy, copy, err);
     if (status == GM_OK && log_folder != NULL)
         status = ledger_merge(log_folder, state, copy, err);
     if (status == GM_OK)

@@ -1,6 +1,7 @@
 /* Copies the ledger from one store to another. */
 #include <string.h>
 
+#include "broker/migrate.h"
 #include "broker/server/store/ledger_mirror.h"
 #include "broker/server/store/requests.h"
 #include "broker/state/records/codec.h"
@@ -13,8 +14,8 @@ enum { CHUNK_ENTRIES = 512 };
 
 bool gm_broker_kind_is_ledger(enum gm_entry_kind kind)
 {
-    return kind == GM_ENTRY_KEY || kind == GM_ENTRY_DISPUTE || kind >= GM_ENTRY_LOADED ||
-           gm_entry_is_membership(kind) ||
+    return kind == GM_ENTRY_KEY || kind == GM_ENTRY_DISPUTE ||
+           (kind >= GM_ENTRY_LOADED && kind <= GM_ENTRY_REVISION) || gm_entry_is_membership(kind) ||
            (kind >= GM_ENTRY_ACCOUNT && kind <= GM_ENTRY_MAIL && kind != GM_ENTRY_CURVE);
 }
 
@@ -39,12 +40,39 @@ static enum gm_status first_field_read(void *ctx, const struct gm_entry *entry,
     return gm_cbor_read_u64(&reader, "next", ctx);
 }
 
+/* Reads the first field of an entry without a key, or 0 if the store lacks it. */
+static enum gm_status number_read(struct gm_store *store, enum gm_entry_kind kind, uint64_t *out,
+                                  struct gm_error *err)
+{
+    *out = 0;
+    return gm_store_get(store, (struct gm_entry_key){.kind = kind}, first_field_read, out, err);
+}
+
 enum gm_status gm_broker_ledger_next(struct gm_store *store, uint64_t *out, struct gm_error *err)
 {
-    const struct gm_entry_key from = gm_broker_book_key();
-    const struct gm_entry_key to = {.kind = GM_ENTRY_BOOK + 1};
-    *out = 0;
-    return gm_store_range(store, &from, &to, first_field_read, out, err);
+    return number_read(store, GM_ENTRY_BOOK, out, err);
+}
+
+enum gm_status gm_broker_store_format_read(struct gm_store *store, struct gm_broker *broker,
+                                           struct gm_error *err)
+{
+    struct gm_broker_format format;
+    GM_TRY(number_read(store, GM_ENTRY_VERSION, &format.version, err));
+    GM_TRY(number_read(store, GM_ENTRY_PROTOCOL, &format.protocol, err));
+    return gm_broker_migration_prepare(broker, format, err);
+}
+
+static enum gm_status broker_entry_load(void *ctx, const struct gm_entry *entry,
+                                        struct gm_error *err)
+{
+    return gm_broker_migration_load(ctx, entry, err);
+}
+
+enum gm_status gm_broker_store_load(struct gm_store *store, struct gm_broker *broker,
+                                    struct gm_error *err)
+{
+    GM_TRY(gm_broker_store_format_read(store, broker, err));
+    return gm_store_scan(store, broker_entry_load, broker, err);
 }
 
 /* A batch of entries for the store `to`. The batch owns copies of their bytes. */
@@ -107,11 +135,26 @@ static enum gm_status log_copy(struct gm_store *from, struct load *load, uint64_
     return GM_OK;
 }
 
-/* Queues only the ledger's entries. Mirrors from earlier versions also hold loss curves, which
-   belong to jobs. */
+/* Queues only the ledger's entries, whose kinds lie among those of jobs. */
 static enum gm_status state_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     return gm_broker_kind_is_ledger(entry->key.kind) ? entry_load(ctx, entry, err) : GM_OK;
+}
+
+/* Gives the version of the copied entries to their new store. A broker's own store also keeps its
+   jobs, so it gets the lower of the two versions, and may be migrated again. */
+static enum gm_status version_queue(struct gm_store *from, struct load *load, bool restores,
+                                    struct gm_error *err)
+{
+    const struct gm_entry_key key = {.kind = GM_ENTRY_VERSION};
+    uint64_t ours, theirs;
+    GM_TRY(number_read(from, GM_ENTRY_VERSION, &ours, err));
+    GM_TRY(number_read(load->to, GM_ENTRY_VERSION, &theirs, err));
+    if (ours == theirs || (restores && ours > theirs))
+        return GM_OK;
+    if (gm_broker_out_drop(&load->out, key) != GM_OK)
+        return gm_error_no_memory(err);
+    return gm_store_get(from, key, entry_load, load, err);
 }
 
 /* Replaces the ledger's current state in one transaction. Workers' records are never deleted,
@@ -126,6 +169,7 @@ static enum gm_status state_copy(struct gm_store *from, struct load *load, bool 
     GM_TRY(gm_store_range(load->to, &accounts, &end, state_load, load, err));
     load->drops = false;
     GM_TRY(gm_store_range(from, &workers, &end, state_load, load, err));
+    GM_TRY(version_queue(from, load, restores, err));
     if (restores)
         GM_TRY(gm_broker_mail_merge(from, load->to, &load->out, err));
     return batch_commit(load, err);
@@ -193,11 +237,6 @@ enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to,
     return status;
 }
 
-static enum gm_status worker_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
-{
-    return gm_broker_load(ctx, entry, err);
-}
-
 /* Creates a broker that holds only the store's workers. The caller frees it, even on failure. */
 static enum gm_status workers_load(struct gm_store *store, const struct gm_broker_config *rules,
                                    struct gm_broker **out, struct gm_error *err)
@@ -205,7 +244,8 @@ static enum gm_status workers_load(struct gm_store *store, const struct gm_broke
     const struct gm_entry_key from = {.kind = GM_ENTRY_KEY};
     const struct gm_entry_key to = {.kind = GM_ENTRY_KEY + 1};
     GM_TRY(gm_broker_new(rules, out, err));
-    return gm_store_range(store, &from, &to, worker_load, *out, err);
+    GM_TRY(gm_broker_store_format_read(store, *out, err));
+    return gm_store_range(store, &from, &to, broker_entry_load, *out, err);
 }
 
 static enum gm_status missing_bans_queue(const struct gm_broker *one, const struct gm_broker *other,

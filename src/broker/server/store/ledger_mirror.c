@@ -236,7 +236,7 @@ static enum gm_status stores_reconcile(struct gm_broker_ledger_mirror *second,
     enum gm_status status = files_protect(path, err);
     if (status == GM_OK)
         status = gm_store_sqlite_open(path, &second->store, err);
-    if (status == GM_OK) /* A schema migration may have left a backup copy to protect. */
+    if (status == GM_OK) /* A file that awaits its migration has been copied. */
         status = files_protect(path, err);
     gm_mem_free(path);
     GM_TRY(status);
@@ -272,7 +272,7 @@ void gm_broker_ledger_mirror_put(struct gm_broker_ledger_mirror *second,
         return;
     (void)pthread_mutex_lock(&second->lock);
     for (size_t i = 0; i < count; i++) {
-        if (gm_broker_kind_is_ledger(entries[i].key.kind))
+        if (gm_broker_kind_is_ledger(entries[i].key.kind) || gm_entry_raises_version(&entries[i]))
             entry_append(&second->entries, &entries[i]);
     }
     if (second->entries.size_bytes > BEHIND_BYTES)

@@ -79,6 +79,12 @@ enum gm_status gm_broker_history_check(struct gm_store *store, struct gm_store *
 /* Reads the number that the store's next ledger entry will get. */
 enum gm_status gm_broker_ledger_next(struct gm_store *store, uint64_t *out,
                                      struct gm_error *err) GM_MUST_USE;
+/* Tells a new broker in which format the store's entries are (broker/migrate.h). */
+enum gm_status gm_broker_store_format_read(struct gm_store *store, struct gm_broker *broker,
+                                           struct gm_error *err) GM_MUST_USE;
+/* Loads a new broker from a store of any version, up to gm_broker_load_finish. */
+enum gm_status gm_broker_store_load(struct gm_store *store, struct gm_broker *broker,
+                                    struct gm_error *err) GM_MUST_USE;
 /* Reads a page of an account holder's postings. It implements the callback gm_broker_books.read for
    a struct gm_store. */
 enum gm_status gm_broker_ledger_query(void *store, struct gm_bytes party, uint64_t first,

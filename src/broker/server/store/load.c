@@ -80,16 +80,11 @@ enum gm_status gm_broker_proofs_write(const struct gm_broker_runner *runner, str
     return GM_OK;
 }
 
-static enum gm_status load_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
-{
-    return gm_broker_load(ctx, entry, err);
-}
-
 static enum gm_status broker_load(struct gm_broker_runner *runner, struct gm_error *err)
 {
     struct gm_broker *broker;
     GM_TRY(gm_broker_new(&runner->config.rules, &broker, err));
-    enum gm_status status = gm_store_scan(runner->store, load_visit, broker, err);
+    enum gm_status status = gm_broker_store_load(runner->store, broker, err);
     if (status == GM_OK)
         status = gm_broker_load_finish(broker, gm_broker_time_now(), err);
     if (status != GM_OK) {

@@ -33,14 +33,18 @@ struct gm_store_ops {
     enum gm_status (*keep)(struct gm_store *store, struct gm_error *err);
 };
 
-/* Of entries, wherever they are: each is an entry of the next version, which has fields that may be
-   absent (4), entries of new kinds (5), segments (7), members (9), twins (11), the record of
-   evidence (13), the names of proven devices (15) and the reach of audits (17). */
+/* A database also has a version of its own, by which a program that cannot read it refuses it. It
+   is GM_STORE_VERSION from the transaction on that puts GM_ENTRY_VERSION, or the next number for a
+   database that several brokers share. */
 enum {
-    GM_STORE_VERSION = 17,
-    GM_STORE_PARTITIONS_VERSION = 18, /* of a database that several brokers share: has messages */
-    GM_STORE_PARTITIONS_OLDEST = 6,   /* from here on the even versions are of such databases */
+    GM_STORE_PARTITIONS_VERSION = GM_STORE_VERSION + 1,
+    GM_STORE_PARTITIONS_OLDEST = 6, /* from here on the even versions are of such databases */
 };
+
+static inline bool gm_entry_raises_version(const struct gm_entry *entry)
+{
+    return entry->key.kind == GM_ENTRY_VERSION && !entry->drop;
+}
 
 /* Instances begin with this. */
 struct gm_store {

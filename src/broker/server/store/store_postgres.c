@@ -92,6 +92,7 @@ static enum gm_status statements_prepare(struct gm_pq *pq, struct gm_error *err)
         {"put", "INSERT INTO gradmill_entry VALUES ($1, $2, $3)"
                 " ON CONFLICT (kind, key) DO UPDATE SET value = excluded.value"},
         {"drop", "DELETE FROM gradmill_entry WHERE kind = $1 AND key = $2"},
+        {"raise", "UPDATE gradmill_broker SET version = $1::int8"},
         {"rows", ROWS ">=" MORE},
         {"more", ROWS ">" MORE},
     };
@@ -191,23 +192,29 @@ static enum gm_status fence_lock_take(struct store_postgres *postgres, struct gm
     return gm_pq_run(&postgres->pq, sql, NULL, 0, err);
 }
 
+static int database_version(const struct store_postgres *postgres)
+{
+    return postgres->partition == 0 ? GM_STORE_VERSION : GM_STORE_PARTITIONS_VERSION;
+}
+
 /* Writes this broker's fencing token to the leader row. Returns GM_NOT_FOUND if the row has changed
-   since it was read. */
+   since it was read. A database that awaits its migration keeps its version. */
 static enum gm_status leader_row_claim(struct store_postgres *postgres,
                                        const int64_t row[static ROW_COUNT], struct gm_error *err)
 {
     char sql[384], host[HOLDER_SIZE / 2];
     struct gm_machine_names machine;
     int64_t fence;
+    const bool current = row[ROW_VERSION] == 0 || row[ROW_VERSION] == GM_STORE_VERSION;
     gm_machine_names_read(&machine);
     (void)snprintf(host, sizeof host, "%.*s", (int)sizeof host - 1, machine.host);
     host[strcspn(host, "'\\")] = '\0';
     (void)snprintf(sql, sizeof sql,
-                   "UPDATE gradmill_broker SET version = greatest(version, %d), fence = %" PRId64
+                   "UPDATE gradmill_broker SET version = %d, fence = %" PRId64
                    ", seen = clock_timestamp(), holder = 'process %ld on %s'"
                    " WHERE xmin = '%" PRId64 "' RETURNING fence",
-                   postgres->partition == 0 ? GM_STORE_VERSION : GM_STORE_PARTITIONS_VERSION,
-                   postgres->fence, (long)getpid(), host, row[ROW_XMIN]);
+                   current ? database_version(postgres) : (int)row[ROW_VERSION], postgres->fence,
+                   (long)getpid(), host, row[ROW_XMIN]);
     const enum gm_status status = gm_pq_run(&postgres->pq, sql, &fence, 1, err);
     return status == GM_NOT_FOUND
                ? gm_error_set(err, status,
@@ -224,9 +231,11 @@ static void key_to_sql_values(const struct gm_entry_key *key, struct gm_pq_value
     out[1] = (struct gm_pq_value){.bytes = {key->bytes, key->size_bytes}};
 }
 
-static enum gm_status entries_put(struct gm_pq *pq, const struct gm_entry *entries, size_t count,
-                                  struct gm_error *err)
+static enum gm_status entries_put(struct store_postgres *postgres, const struct gm_entry *entries,
+                                  size_t count, struct gm_error *err)
 {
+    struct gm_pq *pq = &postgres->pq;
+    const struct gm_pq_value version = {.number = (uint64_t)database_version(postgres)};
     for (const struct gm_entry *entry = entries; count-- > 0; entry++) {
         struct gm_pq_value values[3];
         key_to_sql_values(&entry->key, values);
@@ -235,6 +244,8 @@ static enum gm_status entries_put(struct gm_pq *pq, const struct gm_entry *entri
             values[2].bytes.data = (const uint8_t *)""; /* An empty value is not SQL's NULL. */
         GM_TRY(gm_pq_pipeline_send(pq, entry->drop ? "drop" : "put", values, entry->drop ? 2 : 3,
                                    err));
+        if (gm_entry_raises_version(entry))
+            GM_TRY(gm_pq_pipeline_send(pq, "raise", &version, 1, err));
     }
     return GM_OK;
 }
@@ -269,7 +280,7 @@ static enum gm_status journal_replay(struct store_postgres *postgres, uint64_t c
     enum gm_status status = transaction_begin(postgres, count, err);
     for (const struct gm_journal_transaction *lost = gm_journal_tail(&postgres->journal, count);
          lost != NULL && status == GM_OK; lost = lost->next)
-        status = entries_put(&postgres->pq, lost->entries, lost->count, err);
+        status = entries_put(postgres, lost->entries, lost->count, err);
     GM_TRY(transaction_end(postgres, status, &unknown, err));
     (void)snprintf(postgres->store.warning, sizeof postgres->store.warning,
                    "the database had lost the last %" PRIu64 " transactions, as in a failover to a "
@@ -450,7 +461,7 @@ static enum gm_status transaction_run(struct store_postgres *postgres,
 {
     enum gm_status status = transaction_begin(postgres, count > 0, err);
     if (status == GM_OK)
-        status = entries_put(&postgres->pq, entries, count, err);
+        status = entries_put(postgres, entries, count, err);
     return transaction_end(postgres, status, unknown, err);
 }
 

@@ -112,16 +112,8 @@ static enum gm_status copy_make(struct store_sqlite *sqlite, const char *path, s
     return status;
 }
 
-static enum gm_status migrate(struct store_sqlite *sqlite, const char *path, struct gm_error *err)
-{
-    char sql[64];
-    GM_TRY(copy_make(sqlite, path, err));
-    (void)snprintf(sql, sizeof sql, "BEGIN IMMEDIATE; PRAGMA user_version=%d; COMMIT",
-                   GM_STORE_VERSION);
-    return run(sqlite, sql, err);
-}
-
-/* The older one is kept until the next start, for who has to go back. */
+/* A file that awaits its migration is copied, for who has to go back. The copy is kept until the
+   next start after that. */
 static enum gm_status version_settle(struct store_sqlite *sqlite, int64_t version,
                                      struct gm_error *err)
 {
@@ -130,7 +122,7 @@ static enum gm_status version_settle(struct store_sqlite *sqlite, int64_t versio
     if (path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: no memory", sqlite->path);
     if (version != GM_STORE_VERSION)
-        status = migrate(sqlite, path, err);
+        status = copy_make(sqlite, path, err);
     else
         gm_path_discard(path);
     gm_mem_free(path);
@@ -160,7 +152,7 @@ static enum gm_status version_read(struct store_sqlite *sqlite, int64_t *version
     return GM_OK;
 }
 
-/* An empty file becomes ours; a file that is ours is brought up to this version. */
+/* An empty file becomes ours; a file that is ours keeps its version. */
 static enum gm_status schema_check(struct store_sqlite *sqlite, struct gm_error *err)
 {
     int64_t version;
@@ -298,6 +290,13 @@ static enum gm_status entry_apply(struct store_sqlite *sqlite, const struct gm_e
     return status;
 }
 
+static enum gm_status version_raise(struct store_sqlite *sqlite, struct gm_error *err)
+{
+    char sql[32];
+    (void)snprintf(sql, sizeof sql, "PRAGMA user_version=%d", GM_STORE_VERSION);
+    return run(sqlite, sql, err);
+}
+
 static enum gm_status sqlite_apply(struct gm_store *store, const struct gm_entry *entries,
                                    size_t count, struct gm_error *err)
 {
@@ -306,8 +305,11 @@ static enum gm_status sqlite_apply(struct gm_store *store, const struct gm_entry
         return GM_OK;
     GM_TRY(run(sqlite, "BEGIN IMMEDIATE", err));
     enum gm_status status = GM_OK;
-    for (size_t i = 0; i < count && status == GM_OK; i++)
+    for (size_t i = 0; i < count && status == GM_OK; i++) {
         status = entry_apply(sqlite, &entries[i], err);
+        if (status == GM_OK && gm_entry_raises_version(&entries[i]))
+            status = version_raise(sqlite, err);
+    }
     if (status == GM_OK)
         status = run(sqlite, "COMMIT", err);
     /* Some faults, a full disk among them, end the transaction by themselves. */
@@ -362,8 +364,7 @@ static enum gm_status shut_out(const struct store_sqlite *sqlite, enum gm_status
     return status != GM_BUSY
                ? status
                : gm_error_set(err, status,
-                              "%s: in use by a broker that lets nobody else read it, as older ones "
-                              "do: stop it first",
+                              "%s: in use by a broker that lets nobody else read it: stop it first",
                               sqlite->path);
 }
 

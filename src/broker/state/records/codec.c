@@ -69,15 +69,6 @@ struct gm_entry_key gm_broker_past_key(const struct gm_broker_id *job, struct gm
     return key;
 }
 
-struct gm_entry_key gm_broker_trusted_key(const struct gm_broker_id *job,
-                                          const struct gm_key_public *trusted)
-{
-    struct gm_entry_key key = {.kind = GM_ENTRY_TRUSTED};
-    key_add(&key, job->bytes, GM_ID_BYTES);
-    key_add(&key, trusted->bytes, GM_KEY_SIZE);
-    return key;
-}
-
 struct gm_entry_key gm_broker_lease_key(const struct gm_broker_id *id)
 {
     struct gm_entry_key key = {.kind = GM_ENTRY_LEASE};

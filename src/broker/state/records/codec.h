@@ -7,8 +7,6 @@
 struct gm_entry_key gm_broker_job_key(const struct gm_broker_id *id);
 struct gm_entry_key gm_broker_kept_key(const struct gm_broker_id *job, uint32_t step);
 struct gm_entry_key gm_broker_task_key(const struct gm_broker_id *job, struct gm_task_id task);
-struct gm_entry_key gm_broker_trusted_key(const struct gm_broker_id *job,
-                                          const struct gm_key_public *key);
 struct gm_entry_key gm_broker_lease_key(const struct gm_broker_id *id);
 struct gm_entry_key gm_broker_worker_key(const struct gm_key_public *key);
 struct gm_entry_key gm_broker_staged_key(const struct gm_broker_staged *staged);

@@ -6,12 +6,15 @@
 
 enum { GM_ENTRY_KEY_MAX = 96, GM_ENTRY_VALUE_MAX = 4 << 20 };
 
+/* The version of the entries, which migrate.h brings every store to. It is always odd. */
+enum { GM_STORE_VERSION = 19 };
+
 /* Numbers are stable: they are in stored records. */
 enum gm_entry_kind {
     GM_ENTRY_JOB = 1,
     GM_ENTRY_STATE = 2,   /* job, step: the roots of a state that is kept */
     GM_ENTRY_TASK = 3,    /* job, task */
-    GM_ENTRY_TRUSTED = 4, /* job, key: the key's first unverified step; only read (provenance.h) */
+    GM_ENTRY_TRUSTED = 4, /* job, key: the key's first unverified step; only in migrate_19.c */
     GM_ENTRY_LEASE = 5,
     GM_ENTRY_KEY = 6,         /* what is known of a worker */
     GM_ENTRY_STAGE = 7,       /* key, root: a blob that waits for a submission */
@@ -47,6 +50,9 @@ enum gm_entry_kind {
        id, partition: a transfer from there that was credited. */
     GM_ENTRY_REQUEST = 66,
     GM_ENTRY_REVISION = 67, /* without a key: a record that counts changes of the ledger */
+    /* Without a key, each holds one number (migrate.h). */
+    GM_ENTRY_VERSION = 68,
+    GM_ENTRY_PROTOCOL = 69,
 };
 
 struct gm_entry_key {

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "broker/state/escrow.h"
 #include "broker/state/table.h"
 #include "trust/token/token_challenge.h"
 
@@ -126,7 +125,6 @@ static bool job_had_segments(const void *record)
 
 static const struct gm_schema_field unreached_fields[] = {
     JOB(0, unreached.ppm, UINT, .max = GM_PPM),
-    JOB(1, unreached.ppm, UINT, .max = GM_PPM),
     GM_SCHEMA_END,
 };
 
@@ -291,7 +289,7 @@ static const struct gm_schema_field proven_fields[] = {
     GM_SCHEMA_END,
 };
 
-/* Further fields of the same `proven` elements, in a separate list that earlier releases lack. */
+/* Further fields of the same `proven` elements, in a separate and optional list. */
 static const struct gm_schema_field proven_native_fields[] = {
     PROVEN(0, native_flops_per_s, UINT),
     GM_SCHEMA_END,
@@ -358,8 +356,7 @@ static const struct gm_schema_field presence_fields[] = {
     WORKER(4, presence.seen_unix_ms, UINT), GM_SCHEMA_END,
 };
 
-/* Returns whether the pay fields must be written. Released versions expect the CBOR keys 14 to 16
-   before any later one. */
+/* Returns whether the CBOR keys 14 to 16 are written, which come together. */
 static bool worker_has_pay(const void *record)
 {
     static const uint64_t none[2][GM_SLOTS_MAX][2];
@@ -371,33 +368,9 @@ static bool worker_has_pay(const void *record)
 
 static bool worker_has_income(const void *record)
 {
-    return ((const struct gm_broker_worker *)record)->pay.income.unix_s != 0;
+    const struct gm_broker_income *income = &((const struct gm_broker_worker *)record)->pay.income;
+    return income->unix_s != 0 || income->released_nano != 0;
 }
-
-static void escrow_held_put(const struct gm_schema_field *field, const void *record,
-                            struct gm_buf *out)
-{
-    gm_schema_uints.put(field, record, out);
-}
-
-/* Reads the escrow's amounts. Records of the oldest format end with CBOR key 11, and list the work
-   of single tasks without their days. */
-static enum gm_status escrow_held_read(const struct gm_schema_field *field, void *record,
-                                       struct gm_cbor_reader *reader)
-{
-    struct gm_broker_worker *worker = record;
-    if (gm_cbor_items_left(reader) > (uint64_t)(11 - field->key + 1))
-        return gm_schema_uints.read(field, record, reader);
-    GM_TRY(gm_cbor_array_begin(reader, field->name, NULL));
-    for (int i = 0; i < GM_BROKER_HELD_TASKS && gm_cbor_items_left(reader) > 0; i++) {
-        uint64_t flops;
-        GM_TRY(gm_cbor_read_u64(reader, field->name, &flops));
-        gm_broker_escrow_hold(&worker->escrow, flops, 0);
-    }
-    return gm_cbor_end(reader);
-}
-
-static const struct gm_schema_type held_type = {escrow_held_put, escrow_held_read};
 
 const struct gm_schema_field gm_broker_worker_fields[] = {
     WORKER(0, confirmed, UINT),
@@ -408,7 +381,7 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
     WORKER(5, verified_flops, UINT),
     WORKER(6, dropped, UINT),
     WORKER(7, faults, UINT),
-    WORKER(8, escrow.held, &held_type),
+    WORKER(8, escrow.held, UINTS),
     WORKER(9, escrow.released, UINT),
     WORKER(10, escrow.voided, UINT),
     WORKER(11, proven, &gm_schema_list, .items = proven_fields,
@@ -436,7 +409,6 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
     GM_SCHEMA_END,
 };
 
-/* Store version 3 had no `awaited` field, so the blobs that it had staged count as uploaded. */
 const struct gm_schema_field gm_broker_staged_fields[] = {
     GM_SCHEMA_FIELD(struct gm_broker_staged, 0, size_bytes, UINT),
     GM_SCHEMA_FIELD(struct gm_broker_staged, 1, awaited, BIT, .optional = true),

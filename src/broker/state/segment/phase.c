@@ -4,8 +4,6 @@
 
 #include "broker/state/segment/disputes.h"
 
-static_assert(GM_BROKER_DISPUTE_UNSTAGED < GM_BROKER_DISPUTE_TRACE, "the stages come last");
-
 enum gm_broker_run_phase gm_broker_run_phase(const struct gm_broker_job *job,
                                              const struct gm_broker_segment *run)
 {
@@ -51,7 +49,7 @@ void gm_broker_dispute_phase_set(struct gm_broker_segment *challenger,
         [GM_BROKER_DISPUTE_CHUNKS] = GM_BROKER_DISPUTE_TRACE,
         [GM_BROKER_DISPUTE_TILE] = GM_BROKER_DISPUTE_CHUNKS,
     };
-    assert(challenger->plan.purpose == GM_SEGMENT_REPLAY && phase != GM_BROKER_DISPUTE_UNSTAGED);
+    assert(challenger->plan.purpose == GM_SEGMENT_REPLAY);
     if (phase == GM_BROKER_DISPUTE_NONE)
         assert(gm_broker_is_challenger(challenger));
     else

@@ -305,7 +305,7 @@ struct gm_hash gm_broker_provenance_root(const struct gm_broker_job *job, uint32
     return found ? job->provenance[at]->roots[step % STEPS] : (struct gm_hash){{0}};
 }
 
-/* A checkpoint of the step is preferred to the recorded root, since earlier releases recorded no
+/* A checkpoint of the step is preferred to the recorded root, since a migrated job may lack its
    roots. */
 bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
                                const struct gm_hash *root)
@@ -422,7 +422,7 @@ static const struct gm_schema_field author_fields[] = {
     GM_SCHEMA_END,
 };
 
-/* Further fields of the same authors, in a separate list that stores before version 13 lack. */
+/* Further fields of the same authors, in a separate and optional list. */
 static const struct gm_schema_field confirmer_fields[] = {
     GM_SCHEMA_FIELD(struct gm_broker_author, 0, confirmed, &gm_schema_uint),
     GM_SCHEMA_FIELD(struct gm_broker_author, 1, confirmed_part, &gm_schema_uint),
@@ -522,47 +522,6 @@ enum gm_status gm_broker_provenance_load(struct gm_broker *broker, const struct 
     for (size_t i = 0; i < block->author_count; i++)
         GM_TRY(gm_schema_items_read(confirmer_fields, &block->authors[i], r));
     return gm_cbor_end(r);
-}
-
-/* The old entry names only the worker's first unverified step, so all later steps count as
-   unverified too. */
-enum gm_status gm_broker_trusted_load(struct gm_broker *broker, const struct gm_entry_key *key,
-                                      struct gm_cbor_reader *r)
-{
-    struct gm_broker_job *job;
-    struct gm_key_public worker;
-    uint64_t first;
-    GM_TRY(job_of(broker, key, GM_KEY_SIZE, &job, r->err));
-    memcpy(worker.bytes, key->bytes + GM_ID_BYTES, GM_KEY_SIZE);
-    GM_TRY(gm_cbor_map_key(r, 0, "step"));
-    GM_TRY(gm_cbor_read_u64_max(r, "step", job->step, &first));
-    job->migrating = true;
-    for (uint32_t step = (uint32_t)first; step <= job->step; step++) {
-        struct gm_broker_provenance *block;
-        struct gm_broker_author *author;
-        GM_TRY(block_get(job, step, &block));
-        GM_TRY(author_get(block, &worker, &author));
-        if (step == job->step) /* The current step's results are still among the job's tasks. */
-            break;
-        author->computed |= step_bit_mask(step);
-        author->unverified |= step_bit_mask(step);
-        block->single |= step_bit_mask(step);
-    }
-    return GM_OK;
-}
-
-enum gm_status gm_broker_provenance_migrate(struct gm_broker *broker, struct gm_broker_job *job)
-{
-    if (!job->migrating)
-        return GM_OK;
-    job->migrating = false;
-    for (size_t i = 0; i < job->provenance_count; i++)
-        gm_broker_mark_set(&job->provenance[i]->mark);
-    const struct gm_broker_provenance *last = job->provenance[job->provenance_count - 1];
-    for (size_t i = 0; i < last->author_count; i++)
-        GM_TRY(gm_broker_out_drop(broker->out,
-                                  gm_broker_trusted_key(&job->id, &last->authors[i].key)));
-    return GM_OK;
 }
 
 enum gm_status gm_broker_provenance_drop(struct gm_broker *broker, struct gm_broker_job *job)

@@ -97,13 +97,6 @@ struct gm_entry_key gm_broker_provenance_key(const struct gm_broker_job *job,
 void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struct gm_buf *out);
 enum gm_status gm_broker_provenance_load(struct gm_broker *broker, const struct gm_entry_key *key,
                                          struct gm_cbor_reader *r) GM_MUST_USE;
-/* Loads an earlier release's GM_ENTRY_TRUSTED entry, and converts it to provenance. */
-enum gm_status gm_broker_trusted_load(struct gm_broker *broker, const struct gm_entry_key *key,
-                                      struct gm_cbor_reader *r) GM_MUST_USE;
-/* Replaces a job's old GM_ENTRY_TRUSTED entries in the store by provenance, on the broker's first
-   event. */
-enum gm_status gm_broker_provenance_migrate(struct gm_broker *broker,
-                                            struct gm_broker_job *job) GM_MUST_USE;
 enum gm_status gm_broker_provenance_drop(struct gm_broker *broker,
                                          struct gm_broker_job *job) GM_MUST_USE;
 void gm_broker_provenance_fini(struct gm_broker_job *job);

@@ -31,7 +31,7 @@ static const struct gm_schema_field first_fields[] = {
 /* Stored fields whose meaning depends on the kind of run: training, second run or dispute. */
 struct shared {
     uint64_t disputes; /* Nonzero if the run is the challenger in a dispute. */
-    uint64_t unused;   /* This has been unused since store version 11. */
+    uint64_t unused;   /* This is written as 0, and ignored. */
     bool side_or_demoted;
     struct gm_broker_id parent;
 };
@@ -97,7 +97,7 @@ static const struct gm_schema_field comparison_fields[] = {
             .exists = has_handed_over_state, .element_bytes = GM_HASH_SIZE),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 9, rechecks, &gm_schema_bit, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 10, decode_flops, &gm_schema_uint, .optional = true),
-    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 11, bounded, &gm_schema_bit, .optional = true),
+    /* The next key is retired (migrate_19.c). */
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 12, owed, &gm_schema_bit, .optional = true),
     GM_SCHEMA_END,
 };
@@ -146,8 +146,6 @@ enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker
     }
     GM_TRY(gm_cbor_end(r));
     GM_TRY(gm_schema_pairs_read(comparison_fields, segment, r));
-    if (shared.disputes != 0 && !gm_broker_is_challenger(segment))
-        segment->dispute.phase = GM_BROKER_DISPUTE_UNSTAGED;
     segment->demoted = shared.side_or_demoted;
     segment->checks = shared.parent;
     return GM_OK;

@@ -65,8 +65,6 @@ enum gm_broker_party {
    answer in it. */
 enum gm_broker_dispute_phase {
     GM_BROKER_DISPUTE_NONE = 0,
-    /* The dispute was loaded from store version 10 or older, and starts over. */
-    GM_BROKER_DISPUTE_UNSTAGED = 1,
     GM_BROKER_DISPUTE_TRACE = GM_QUERY_TRACE,
     GM_BROKER_DISPUTE_CHUNKS = GM_QUERY_CHUNKS,
     GM_BROKER_DISPUTE_TILE = GM_QUERY_TILE,
