@@ -1,4 +1,4 @@
-add_library(gm_broker_kit STATIC desk.c handwork.c office.c payday.c person.c prover.c story.c)
+add_library(gm_broker_kit STATIC desk.c handwork.c office.c payday.c person.c prover.c story.c upgrade.c)
 target_link_libraries(gm_broker_kit PUBLIC gm_market_kit gm_worker_server gm_settlement)
 
 gm_test(NAME broker_store SOURCES test_store.c conform.c DEPENDS gm_broker_server)
@@ -8,6 +8,11 @@ gm_program(NAME broker_postgres_faults_test SOURCES test_postgres_faults.c confo
 gm_script_test(NAME broker_postgres_faults SCRIPT postgres.sh ARGS $<TARGET_FILE:broker_postgres_faults_test> LABELS ci_once)
 gm_program(NAME broker_reencode_tool SOURCES reencode.c DEPENDS gm_broker_server)
 gm_script_test(NAME broker_reencode SCRIPT reencode.sh ARGS $<TARGET_FILE:broker_reencode_tool>)
+gm_test(NAME broker_migrate SOURCES test_migrate.c segment_story.c DEPENDS gm_broker_kit)
+gm_program(NAME broker_migrate_stored_test SOURCES test_migrate_stored.c
+  DEPENDS gm_broker_server gm_test_kit PkgConfig::SQLITE)
+gm_script_test(NAME broker_migrate_stored SCRIPT migrate.sh ARGS $<TARGET_FILE:broker_migrate_stored_test> LABELS ci_once)
+gm_script_test(NAME broker_secagg1_ended SCRIPT secagg1_ended.sh ARGS $<TARGET_FILE:gradmill> LABELS e2e ci_once)
 gm_test(NAME broker_journal SOURCES test_journal.c DEPENDS gm_broker_server)
 gm_test(NAME broker SOURCES test_broker.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_escrow SOURCES test_escrow.c DEPENDS gm_broker)

@@ -13,6 +13,7 @@
 #include "trust/audit_seed.h"
 #include "trust/token/token_lease.h"
 #include "trust/token/token_terms.h"
+#include "upgrade.h"
 
 enum { OPERATOR = 1 };
 
@@ -118,8 +119,8 @@ static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct
     return entry->key.kind < GM_ENTRY_ACCOUNT ? GM_OK : gm_store_apply(ctx, entry, 1, err);
 }
 
-/* The broker restarts from an older state with the current ledger, so a job is gone while its
-   budget is still in the ledger. */
+/* An earlier release has restored an older state under the current ledger, so a job is gone while
+   its budget is still in the ledger. */
 Test(credits, the_budget_of_a_forgotten_job_returns)
 {
     struct story story;
@@ -136,7 +137,7 @@ Test(credits, the_budget_of_a_forgotten_job_returns)
     struct gm_store *day = desk->store;
     desk->store = night;
     desk->config.books = (struct gm_broker_books){night, gm_broker_ledger_query};
-    gm_desk_restart(desk);
+    gm_desk_upgrade(desk);
     for (int second = 0; second < 2; second++) {
         gm_desk_tick(desk, 1000);
         /* The refund includes what the job had already spent. */
@@ -210,21 +211,20 @@ Test(credits, a_budget_is_never_overdrawn)
     options.shard_count = 64;
     desk_open(&story, &options, UINT64_C(1) << 50);
     struct gm_desk *desk = &story.desk;
-    desk->budget_nano = UINT64_C(1) << 49;
-    story_submit(&story);
+    gm_desk_submit(desk, &story.lab, story.job);
     const struct gm_broker_job *job = desk->broker->jobs[0];
-    const uint64_t task = task_pay_nano(story_flops(&story));
-    /* The open leases must fit in the job's balance, and a cancellation must lose no credits. */
+    /* A gradient may be paid to its worker, for a second run, and for a trusted worker's replay. */
+    const uint64_t task = 2 * task_pay_nano(story_flops(&story)) +
+                          task_pay_nano(job->sizes.trusted_flops[GM_TASK_GRADIENT]);
+    const uint64_t init = task_pay_nano(job->sizes.trusted_flops[GM_TASK_INIT]) + 1;
+    cr_assert_eq(budget(&story, GM_DESK_REQUESTER, init + task * 5 / 2, 9)->type, GM_MESSAGE_OK);
+    cr_assert_eq(gm_desk_work(desk, GM_DESK_HOUSE, &story.lab, 255), GM_VERDICT_ACCEPTED);
+    /* The budget covers two tasks, and a cancellation must lose no credits. */
+    for (uint8_t request = 1; request <= desk->config.leases_per_slot; request++)
+        cr_assert_eq(gm_desk_lease(desk, GM_DESK_WORKER, request)->type,
+                     request <= 2 ? GM_MESSAGE_LEASE : GM_MESSAGE_LEASE_NONE, "lease %d", request);
     struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
     memcpy(cancel.cancel.job, story.job, GM_ID_BYTES);
-    uint64_t most = 0;
-    uint8_t request = 1;
-    while (gm_desk_lease(desk, GM_DESK_WORKER, request)->type == GM_MESSAGE_LEASE && request < 5)
-        request++;
-    for (size_t i = 0; i < desk->broker->lease_count; i++)
-        most += desk->broker->leases[i]->price != 0 ? task : 0;
-    cr_assert_le(most,
-                 gm_broker_balance(desk->broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes)));
     cr_assert_eq(gm_desk_ask(desk, GM_DESK_REQUESTER, &cancel)->type, GM_MESSAGE_OK);
     gm_desk_tick(desk, desk->config.lease_ms_min); /* the leases expire */
     cr_assert_eq(account(desk, GM_DESK_REQUESTER).free_nano + account(desk, OPERATOR).free_nano,

@@ -231,22 +231,31 @@ Test(postgres, each_desk_has_a_state_of_its_own)
     }
 }
 
-Test(postgres, an_older_version_is_raised_unless_it_was_partitioned)
+Test(postgres, the_version_rises_with_the_migration_and_shows_partitions)
 {
     char url[URL_SIZE];
     struct gm_error err = {.text = ""};
     struct gm_store *store;
+    const struct gm_entry migrated = store_entry(GM_ENTRY_VERSION, "", "today's");
     schema_make("older", url);
     gm_store_close(store_open(url, false));
     (void)sql_number_query(url, "UPDATE gradmill_broker SET version = 7");
-    gm_store_close(store_open(url, false));
-    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 17);
+    store = store_open(url, false);
+    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 7);
+    cr_assert_eq(gm_store_apply(store, &migrated, 1, &err), GM_OK, "%s", err.text);
+    gm_store_close(store);
+    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 19);
+    cr_assert_eq(gm_store_postgres_open(url, 1, false, &store, &err), GM_OK, "%s", err.text);
+    gm_store_close(store);
+    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 20);
     (void)sql_number_query(url, "UPDATE gradmill_broker SET version = 8");
     cr_assert_eq(gm_store_postgres_open(url, 0, false, &store, &err), GM_UNSUPPORTED);
     cr_assert_not_null(strstr(err.text, "--desks"), "%s", err.text);
     cr_assert_eq(gm_store_postgres_open(url, 1, false, &store, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 8);
+    cr_assert_eq(gm_store_apply(store, &migrated, 1, &err), GM_OK, "%s", err.text);
     gm_store_close(store);
-    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 18);
+    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 20);
 }
 
 Test(postgres, what_cannot_be_used_is_named)

@@ -9,6 +9,7 @@
 #include "broker/server/store/ledger_mirror.h"
 #include "payday.h"
 #include "trust/token/token_folder.h"
+#include "upgrade.h"
 
 enum { OPERATOR = 1, MANY = 1030 };
 
@@ -179,10 +180,56 @@ Test(request, a_retry_after_an_upgrade_books_once)
         if (drop.key.kind == GM_ENTRY_REQUEST)
             cr_assert_eq(gm_store_apply(desk->store, &drop, 1, NULL), GM_OK);
     }
-    gm_desk_restart(desk);
+    gm_desk_upgrade(desk);
     cr_assert_eq(credit(GM_DESK_WORKER, 5, false, 1), GM_OK);
     cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), 5);
     gm_desk_fini(desk);
+}
+
+static void hash_expect(const struct gm_message *message, const char *expected)
+{
+    char hex[GM_HASH_HEX_SIZE];
+    struct gm_hash hash;
+    cr_assert_eq(gm_broker_request_hash(message, &hash), GM_OK);
+    cr_expect_str_eq(gm_hash_hex(hex, &hash), expected);
+}
+
+/* Stores hold these hashes for ever, so a change would refuse every repeated --id. */
+Test(request, the_hashes_of_arguments_never_change)
+{
+    static const uint8_t keys[2 * GM_KEY_BYTES] = {1, 2, 3, [GM_KEY_BYTES] = 4};
+    struct gm_message message = {.type = GM_MESSAGE_SUBMIT};
+    message.submit = (struct gm_msg_submit){.request = {1}, .recipe = {2}, .priority = 3};
+    hash_expect(&message, "78de568b5ad1c3f6a8c09a371ce816dfe7aecbaf301e1adc3e4c39b5311a8778");
+    message.submit.budget_nano = UINT64_C(1) << 40;
+    message.submit.price_max = 70000;
+    message.submit.redo_ppm = 300;
+    message.submit.payees = (struct gm_bytes){keys, sizeof keys};
+    message.submit.manifest[0] = 5;
+    message.submit.trial_bytes = 6;
+    hash_expect(&message, "f453848c6a297cce239563ef41e2152075e5dc41aabb4a8b472323abb5508274");
+    message.submit.second = (struct gm_bytes){keys, GM_KEY_BYTES};
+    hash_expect(&message, "8cc95b6e79d083af0a5dd8d931499379af80ce57fc6fb9a1a55309454c089828");
+    message.submit.workers = gm_message_text("office");
+    hash_expect(&message, "b950b50a2967270187ecabdef5f548d04bb8694ea14eb55379377c63ba81c912");
+    message.submit.second = (struct gm_bytes){NULL, 0};
+    hash_expect(&message, "67ddeba808354a480039f545add74e16b016b53329a2b3921fd87767b4361d5d");
+
+    message.type = GM_MESSAGE_BUDGET;
+    message.budget = (struct gm_msg_budget){
+        .request = {1}, .job = {2}, .nano = 3, .price_max = GM_AS_IT_IS, .redo_ppm = 400};
+    hash_expect(&message, "591bfc787e693a9663962b5307a2265582d5e418933169a6d88fa82588f5f8b0");
+    message.budget.recheck = GM_RECHECK_KEEP;
+    hash_expect(&message, "7d02bfa68593293e0f319ab19a551b6050fcbed22660dd5e455548774e1ebe8c");
+
+    message.type = GM_MESSAGE_BOND;
+    message.bond = (struct gm_msg_bond){.request = {1}, .nano = 2000, .out = 1};
+    hash_expect(&message, "6bce7986e51a71edba40b532799247468484301df922003e4d697942b32a17d3");
+
+    message.type = GM_MESSAGE_CREDIT;
+    message.credit = (struct gm_msg_credit){
+        .request = {1}, .key = {2}, .nano = 3, .out = 1, .note = gm_message_text("invoice 4")};
+    hash_expect(&message, "770ad619e4d8104cd43c39aa98b7cad41fdb99f0895437897d9d37f84ee5d63f");
 }
 
 static enum gm_status claim(int who, uint64_t id, uint64_t partition)

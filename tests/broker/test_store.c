@@ -97,13 +97,13 @@ Test(store, files_of_others_and_of_the_future_are_refused)
 
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
     gm_store_close(store);
-    header_write(place.path, 60, 19);
+    header_write(place.path, 60, GM_STORE_VERSION + 1);
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, &err), GM_UNSUPPORTED);
     cr_assert_not_null(strstr(err.text, "newer"), "%s", err.text);
     header_write(place.path, 60, 1);
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, &err), GM_INVALID);
-    cr_assert_not_null(strstr(err.text, "version 1, expected 3 to 17"), "%s", err.text);
-    header_write(place.path, 60, 17);
+    cr_assert_not_null(strstr(err.text, "version 1, expected 3 to 19"), "%s", err.text);
+    header_write(place.path, 60, GM_STORE_VERSION);
     header_write(place.path, 68, 7);
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, &err), GM_INVALID);
     cr_assert_not_null(strstr(err.text, "another program"), "%s", err.text);
@@ -136,7 +136,13 @@ static void migration_check(unsigned version)
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
     store_expect(store, "1:a=one ");
     gm_store_close(store);
-    cr_assert_eq(header_read(place.path, 60), 17);
+    cr_assert_eq(header_read(place.path, 60), version, "opening is no migration");
+
+    entry = store_entry(GM_ENTRY_VERSION, "", "today's");
+    cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
+    cr_assert_eq(gm_store_apply(store, &entry, 1, NULL), GM_OK);
+    gm_store_close(store);
+    cr_assert_eq(header_read(place.path, 60), 19);
     cr_assert_eq(header_read(older, 60), version);
 
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
@@ -152,6 +158,7 @@ Test(store, an_older_file_is_brought_up_to_date_and_kept_until_the_next_start)
     migration_check(7);
     migration_check(13);
     migration_check(15);
+    migration_check(17);
 }
 
 /* The limit on file sizes stands in for a full disk: a write beyond it fails. SQLite then speaks of

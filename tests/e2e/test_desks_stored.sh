@@ -3,7 +3,7 @@
 # jobs, accounts and all that passed between the partitions. The sample in tests/stored/ has the
 # keys, and the output of pg_dump --inserts after a run of test_desks.sh.
 # shellcheck source=tests/e2e/market.sh
-. "$(dirname "$0")/market.sh"
+. "$(dirname "$0")/../e2e/market.sh"
 # shellcheck source=tests/broker/postgres_server.sh
 . "$(dirname "$0")/../broker/postgres_server.sh"
 market_open "$1"
@@ -30,4 +30,9 @@ ask status --json >"$dir/jobs.txt" || fail "no status"
 # Half of this balance came from the other partition when the second job was submitted.
 account=$(ask account --json | sed -n 1p | text_field free)
 [ "$account" = "${credits:-999.999998873}" ] || fail "the account has $account"
+is_migrated() {
+    [ "$(server_ask "$postgres_port" "SELECT version FROM $1.gradmill_broker")" = 20 ]
+}
+until_true is_migrated public
+until_true is_migrated public_desk_2
 say "ok: two jobs, and one account"
