@@ -219,7 +219,6 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_JOB] = job_load,
         [GM_ENTRY_STATE] = kept_load,
         [GM_ENTRY_TASK] = task_load,
-        [GM_ENTRY_TRUSTED] = gm_broker_trusted_load,
         [GM_ENTRY_LEASE] = lease_load,
         [GM_ENTRY_KEY] = worker_load,
         [GM_ENTRY_STAGE] = staged_load,

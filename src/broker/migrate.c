@@ -14,7 +14,7 @@ enum { STEP_COUNT = sizeof steps / sizeof(const struct gm_broker_migration_step 
 enum gm_status gm_broker_migration_prepare(struct gm_broker *broker, struct gm_broker_format format,
                                            struct gm_error *err)
 {
-    if (format.version == GM_STORE_VERSION && format.protocol == GM_PROTOCOL)
+    if (format.version == GM_STORE_VERSION && format.protocol == gm_protocol)
         return GM_OK;
     broker->migration = gm_mem_new(1, sizeof *broker->migration);
     if (broker->migration == NULL)
@@ -80,7 +80,7 @@ enum gm_status gm_broker_migration_begin(struct gm_broker *broker)
         GM_TRY(entry->drop ? gm_broker_out_drop(broker->out, entry->key)
                            : gm_broker_out_put(broker->out, entry->key, entry->value));
     }
-    return migration->from.protocol == GM_PROTOCOL ? GM_OK : gm_broker_protocol_change(broker);
+    return migration->from.protocol == gm_protocol ? GM_OK : gm_broker_protocol_change(broker);
 }
 
 static enum gm_status number_put(struct gm_broker *broker, enum gm_entry_kind kind, uint64_t number)
@@ -112,5 +112,5 @@ enum gm_status gm_broker_migration_finish(struct gm_broker *broker)
                                   GM_STORE_VERSION + (broker->config.partition_count > 0)));
     gm_broker_migration_free(broker);
     GM_TRY(number_put(broker, GM_ENTRY_VERSION, GM_STORE_VERSION));
-    return number_put(broker, GM_ENTRY_PROTOCOL, GM_PROTOCOL);
+    return number_put(broker, GM_ENTRY_PROTOCOL, gm_protocol);
 }

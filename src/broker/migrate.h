@@ -1,5 +1,5 @@
 /* Brings a stored broker up to date: its entries to GM_STORE_VERSION, and its open work to
-   GM_PROTOCOL. The rest of the broker knows only today's entries.
+   gm_protocol. The rest of the broker knows only today's entries.
 
    Entries are rewritten in memory while they are loaded, so a store that is only inspected stays as
    it is. The broker's first step then stores them, together with the two numbers. A step is one

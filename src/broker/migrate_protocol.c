@@ -55,9 +55,9 @@ static void weights_hold(struct gm_broker *broker)
 enum gm_status gm_broker_protocol_change(struct gm_broker *broker)
 {
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO,
-                              "this is the first start under protocol %d: open leases end without "
+                              "this is the first start under protocol %u: open leases end without "
                               "fault, and open disputes get their whole time again",
-                              GM_PROTOCOL));
+                              gm_protocol));
     GM_TRY(leases_withdraw(broker));
     weights_hold(broker);
     return disputes_restart(broker);

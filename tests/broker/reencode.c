@@ -6,13 +6,8 @@
 #include <stdio.h>
 
 #include "broker/broker.h"
-#include "broker/server/store/store.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "trust/blake3/blake3.h"
-
-static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
-{
-    return gm_broker_load(ctx, entry, err);
-}
 
 static enum gm_status blob_lookup(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
                                   struct gm_error *err)
@@ -53,7 +48,7 @@ int main(int argc, char **argv)
     if (status == GM_OK)
         status = gm_broker_new(&config, &broker, &err);
     if (status == GM_OK)
-        status = gm_store_scan(store, entry_load, broker, &err);
+        status = gm_broker_store_load(store, broker, &err);
     if (status == GM_OK)
         status = gm_broker_load_finish(broker, now, &err);
     if (status == GM_OK)

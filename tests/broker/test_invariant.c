@@ -11,6 +11,7 @@
 #include "broker/state/records/schemas.h"
 #include "broker/state/table.h"
 #include "story.h"
+#include "upgrade.h"
 
 /* A job at step 0: its first gradient is accepted, the second waits for its audit, the third is
    leased. */
@@ -232,8 +233,8 @@ Test(invariant, pay_that_came_to_a_banned_key_is_voided_when_it_is_loaded)
                              .value = gm_buf_view(&value)};
     cr_assert_eq(gm_store_apply(story.desk.store, &entry, 1, NULL), GM_OK);
     gm_buf_fini(&value);
+    gm_desk_upgrade(&story.desk);
     gm_desk_restart(&story.desk);
-    gm_desk_tick(&story.desk, 1);
     cr_assert_eq(story_standing(&story, GM_DESK_OTHER).held_flops, 0);
     cr_assert_eq(story_standing(&story, GM_DESK_OTHER).void_flops, 7);
     story_fini(&story);

@@ -11,6 +11,7 @@
 #include "broker/state/table.h"
 #include "recheck_story.h"
 #include "trust/cbor/cbor.h"
+#include "upgrade.h"
 
 /* ---- running jobs ---- */
 
@@ -271,17 +272,17 @@ Test(recheck, a_job_of_an_earlier_release_is_rechecked_from_that_step_on)
     gm_cbor_put_map(&value, 1);
     gm_cbor_put_u64(&value, 0);
     gm_cbor_put_u64(&value, 20);
+    struct gm_entry_key trusted = {GM_ENTRY_TRUSTED, GM_ID_BYTES + GM_KEY_SIZE, {0}};
+    memcpy(trusted.bytes, job->id.bytes, GM_ID_BYTES);
+    memcpy(trusted.bytes + GM_ID_BYTES, story.desk.keys[LIAR].public_key.bytes, GM_KEY_SIZE);
     const struct gm_entry entries[] = {
-        {gm_broker_trusted_key(&job->id, &story.desk.keys[LIAR].public_key), false,
-         gm_buf_view(&value)},
+        {trusted, false, gm_buf_view(&value)},
         {gm_broker_provenance_key(job, job->provenance[0]), true, {NULL, 0}},
     };
     cr_assert_eq(gm_store_apply(story.desk.store, entries, 2, NULL), GM_OK);
     gm_buf_fini(&value);
+    gm_desk_upgrade(&story.desk);
     gm_desk_restart(&story.desk);
-    gm_desk_tick(&story.desk, 1);
-    gm_desk_restart(&story.desk);
-    cr_assert_not(job_of(&story)->migrating);
     get_caught(&story, LIAR);
     cr_assert_eq(info(&story).doubtful_steps, 20);
     run(&story, true);

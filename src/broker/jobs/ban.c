@@ -181,8 +181,6 @@ enum gm_status gm_broker_distrust(struct gm_broker *broker, struct gm_broker_wor
 
 enum gm_status gm_broker_bans_enforce(struct gm_broker *broker)
 {
-    for (size_t i = 0; i < broker->job_count; i++)
-        GM_TRY(gm_broker_provenance_migrate(broker, broker->jobs[i]));
     for (size_t i = 0; i < broker->worker_count; i++) {
         const struct gm_broker_worker *worker = broker->workers[i];
         if (!worker->banned && worker->faults > 0) /* which may be newer than the jobs */

@@ -222,6 +222,18 @@ enum gm_status gm_broker_lease_end(struct gm_broker *broker, struct gm_broker_le
     return gm_broker_job_reset(broker, job, task);
 }
 
+enum gm_status gm_broker_lease_withdraw(struct gm_broker *broker, struct gm_broker_lease *lease,
+                                        const char *why)
+{
+    struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
+    GM_TRY(gm_broker_lease_end(broker, lease, why));
+    if (worker != NULL)
+        worker->dropped--;
+    return lease->attestation.size_bytes != 0 && lease->verdict == 0
+               ? gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID)
+               : GM_OK;
+}
+
 enum gm_status gm_broker_lease_void(struct gm_broker *broker, const struct gm_broker_id *id)
 {
     struct gm_broker_lease *lease = gm_broker_lease_find(broker, id);

@@ -38,6 +38,9 @@ bool gm_broker_lease_late(const struct gm_broker *broker, const struct gm_broker
 /* Ends an open lease without a result: its task is ready again, the job counts it. */
 enum gm_status gm_broker_lease_end(struct gm_broker *broker, struct gm_broker_lease *lease,
                                    const char *why) GM_MUST_USE;
+/* Ends an open lease without blaming its worker, even if a challenge awaits its answer. */
+enum gm_status gm_broker_lease_withdraw(struct gm_broker *broker, struct gm_broker_lease *lease,
+                                        const char *why) GM_MUST_USE;
 /* The task is not wanted any more: verdict VOID, unless there is a final one. Leaves the task
    alone. */
 enum gm_status gm_broker_lease_void(struct gm_broker *broker,

@@ -211,19 +211,6 @@ static enum gm_status pause_log(struct gm_broker *broker, const struct gm_broker
                               "job %s is paused: the broker is missing %.220s", hex, job->failure);
 }
 
-/* Ends a lease without blaming its worker, which could not get its inputs or answer a challenge
-   about them. */
-static enum gm_status lease_withdraw(struct gm_broker *broker, struct gm_broker_lease *lease)
-{
-    struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
-    GM_TRY(gm_broker_lease_end(broker, lease, "blobs of the job are missing"));
-    if (worker != NULL)
-        worker->dropped--;
-    return lease->attestation.size_bytes != 0 && lease->verdict == 0
-               ? gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID)
-               : GM_OK;
-}
-
 enum gm_status gm_broker_missing_begin(struct gm_broker *broker)
 {
     size_t finished = 0;
@@ -235,7 +222,7 @@ enum gm_status gm_broker_missing_begin(struct gm_broker *broker)
         if (job == NULL || !job->broken)
             continue;
         if (gm_broker_lease_open(lease))
-            GM_TRY(lease_withdraw(broker, lease));
+            GM_TRY(gm_broker_lease_withdraw(broker, lease, "blobs of the job are missing"));
         /* The comparison is given up, or the key's escrow would stay frozen as long as the job is
            paused. */
         else if (gm_broker_unanswered(lease))

@@ -104,8 +104,6 @@ enum gm_status gm_broker_run_mismatch_handle(struct gm_broker *broker, struct gm
                                              struct gm_broker_segment *segment,
                                              struct gm_broker_segment *second, bool *changed)
 {
-    if (second->dispute.phase == GM_BROKER_DISPUTE_UNSTAGED)
-        GM_TRY(gm_broker_dispute_end(broker, job, second, GM_BROKER_NEITHER));
     if (!gm_broker_is_challenger(second) && gm_broker_challenger_of(job, segment) == NULL &&
         !claim_skips_recheck(job, segment, second)) {
         *changed = true;

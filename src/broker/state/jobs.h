@@ -287,8 +287,6 @@ struct gm_broker_job {
     struct gm_broker_provenance **provenance; /* sorted by number */
     size_t provenance_count, provenance_capacity;
     uint32_t doubtful_steps; /* The number of steps that the provenance marks as possibly wrong. */
-    /* The provenance was converted from an earlier release's entries, which are still stored. */
-    bool migrating;
     struct gm_broker_past **past; /* Sorted in the same order as `tasks`. */
     size_t past_count, past_capacity;
     /* The data that the buyer supplies for each step, sorted by step and without gaps (feeds.h). */

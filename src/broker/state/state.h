@@ -54,7 +54,8 @@ struct gm_broker {
     size_t parked_turn;            /* counts the events at which they were tried in turns */
     char paused[GM_WIRE_TEXT_MAX]; /* why; empty: not */
     struct gm_broker_partitions partitions;
-    bool reconciled; /* jobs agree with the ledger and the bans */
+    struct gm_broker_migration *migration; /* until the first step; NULL: none is due (migrate.h) */
+    bool reconciled;                       /* jobs agree with the ledger and the bans */
     struct gm_broker_missing missing;
     struct gm_broker_absence {
         uint64_t from_mono_ms, until_mono_ms; /* the latest excused span; zeros: none */
