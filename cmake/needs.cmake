@@ -1,8 +1,9 @@
 # Reports all missing system packages in one error, since `pip install` builds without running
 # scripts/install-deps first.
 function(gm_needs_check)
-  set(modules libsodium hwloc sqlite3 jansson>=2.13 libcbor zlib)
-  set(packages libsodium-dev libhwloc-dev libsqlite3-dev libjansson-dev libcbor-dev zlib1g-dev)
+  set(modules libsodium hwloc sqlite3 jansson>=2.13 libcbor zlib libmd yaml-0.1)
+  set(packages libsodium-dev libhwloc-dev libsqlite3-dev libjansson-dev libcbor-dev zlib1g-dev libmd-dev
+    libyaml-dev)
   set(missing)
   if(NOT PKG_CONFIG_FOUND)
     list(APPEND missing pkgconf)
@@ -33,6 +34,8 @@ pkg_check_modules(HWLOC REQUIRED IMPORTED_TARGET hwloc)
 pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
 pkg_check_modules(CBOR REQUIRED IMPORTED_TARGET libcbor)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
+pkg_check_modules(MD REQUIRED IMPORTED_TARGET libmd)
+pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson>=2.13)
 if(JANSSON_VERSION VERSION_LESS 2.14)
   set_property(TARGET PkgConfig::JANSSON APPEND PROPERTY INTERFACE_COMPILE_OPTIONS

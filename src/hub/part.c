@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 
-enum { SHA1_DIGITS = 2 * GM_SHA1_SIZE, SHA256_DIGITS = 2 * crypto_hash_sha256_BYTES };
+enum { SHA1_DIGITS = 2 * SHA1_DIGEST_LENGTH, SHA256_DIGITS = 2 * crypto_hash_sha256_BYTES };
 
 bool gm_hub_is_hash(const char *text)
 {
@@ -23,14 +23,14 @@ static void hash_begin(struct gm_hub_part *part)
     int length = snprintf(head, sizeof head, "blob %llu", (unsigned long long)part->size_bytes);
     part->done_bytes = 0;
     (void)crypto_hash_sha256_init(&part->sha256);
-    gm_sha1_init(&part->sha1);
-    gm_sha1_update(&part->sha1, head, (size_t)length + 1);
+    SHA1Init(&part->sha1);
+    SHA1Update(&part->sha1, (const uint8_t *)head, (size_t)length + 1);
 }
 
 static void hash_add(struct gm_hub_part *part, const void *data, size_t size_bytes)
 {
     if (strlen(part->hash) == SHA1_DIGITS)
-        gm_sha1_update(&part->sha1, data, size_bytes);
+        SHA1Update(&part->sha1, data, size_bytes);
     else
         (void)crypto_hash_sha256_update(&part->sha256, data, size_bytes);
     part->done_bytes += size_bytes;
@@ -42,10 +42,10 @@ static bool hash_is_right(struct gm_hub_part *part)
     char hex[SHA256_DIGITS + 1];
     bool short_one = strlen(part->hash) == SHA1_DIGITS;
     if (short_one)
-        gm_sha1_final(&part->sha1, hash);
+        SHA1Final(hash, &part->sha1);
     else
         (void)crypto_hash_sha256_final(&part->sha256, hash);
-    gm_hex_encode(hex, hash, short_one ? GM_SHA1_SIZE : sizeof hash);
+    gm_hex_encode(hex, hash, short_one ? SHA1_DIGEST_LENGTH : sizeof hash);
     return strcmp(hex, part->hash) == 0;
 }
 

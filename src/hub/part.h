@@ -4,11 +4,11 @@
 #ifndef GM_HUB_PART_H
 #define GM_HUB_PART_H
 
+#include <sha1.h>
 #include <sodium.h>
 #include <stdbool.h>
 
 #include "base/os/file.h"
-#include "trust/sha1.h"
 
 struct gm_hub_part {
     struct gm_file *file;
@@ -16,7 +16,7 @@ struct gm_hub_part {
     const char *hash; /* The expected hash: 64 hex digits for SHA-256, or 40 for a git blob id. */
     uint64_t size_bytes; /* The size of the complete file. */
     uint64_t done_bytes; /* The bytes that are already written and hashed. */
-    struct gm_sha1 sha1;
+    SHA1_CTX sha1;
     crypto_hash_sha256_state sha256;
 };
 

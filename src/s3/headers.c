@@ -2,24 +2,25 @@
 
 #include <string.h>
 
+#include <md5.h>
+
 #include "base/os/clock.h"
 #include "s3/credentials.h"
 #include "s3/escape.h"
-#include "s3/md5.h"
 #include "s3/sigv4.h"
 #include "trust/base64.h"
 #include "trust/sha256.h"
 
-enum { CHECKSUM_SIZE = GM_BASE64_SIZE(GM_MD5_BYTES), CHUNK_BYTES = 32 << 10 };
+enum { CHECKSUM_SIZE = GM_BASE64_SIZE(MD5_DIGEST_LENGTH), CHUNK_BYTES = 32 << 10 };
 
-static bool file_digest(struct gm_file *file, uint64_t size_bytes, struct gm_md5 *md5)
+static bool file_digest(struct gm_file *file, uint64_t size_bytes, MD5_CTX *md5)
 {
     uint8_t chunk[CHUNK_BYTES];
     for (uint64_t left = size_bytes; left > 0;) {
         const size_t wanted = left < sizeof chunk ? (size_t)left : sizeof chunk;
         if (fread(chunk, 1, wanted, gm_file_stdio(file)) != wanted)
             return false;
-        gm_md5_update(md5, (struct gm_bytes){chunk, wanted});
+        MD5Update(md5, chunk, wanted);
         left -= wanted;
     }
     return gm_file_seek(file, 0, NULL) == GM_OK;
@@ -28,13 +29,13 @@ static bool file_digest(struct gm_file *file, uint64_t size_bytes, struct gm_md5
 /* Buckets with Object Lock retention refuse objects and parts that come without a checksum. */
 static enum gm_status checksum_write(struct gm_bucket_request *request, char out[CHECKSUM_SIZE])
 {
-    struct gm_md5 md5;
-    uint8_t digest[GM_MD5_BYTES];
-    gm_md5_init(&md5);
-    gm_md5_update(&md5, request->body);
+    MD5_CTX md5;
+    uint8_t digest[MD5_DIGEST_LENGTH];
+    MD5Init(&md5);
+    MD5Update(&md5, request->body.data, request->body.size_bytes);
     if (request->from != NULL && !file_digest(request->from, request->from_bytes, &md5))
         return gm_error_set(&request->err, GM_IO, "%s: cannot be read", request->object);
-    gm_md5_final(&md5, digest);
+    MD5Final(digest, &md5);
     (void)gm_base64_encode(out, digest, sizeof digest);
     return GM_OK;
 }

@@ -11,7 +11,7 @@ endif()
 set_source_files_properties(blake3/blake3_portable.c PROPERTIES COMPILE_OPTIONS "-O3;${GM_UNWATCHED}")
 
 gm_library(NAME gm_trust FOLDER trust
-  SOURCES account.c audit_seed.c base64.c chain.c hash.c keccak.c key.c key_file.c pair.c random.c request_id.c sha1.c
+  SOURCES account.c audit_seed.c base64.c chain.c hash.c keccak.c key.c key_file.c pair.c random.c request_id.c
     sha256.c shamir.c stream.c
     blake3/blake3.c blake3/blake3_lanes.c blake3/blake3_tree.c
     cbor/cbor_head.c cbor/cbor_map.c cbor/cbor_read.c cbor/cbor_write.c cbor/cose.c cbor/record.c cbor/schema.c

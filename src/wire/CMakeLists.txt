@@ -5,4 +5,4 @@ gm_library(NAME gm_wire FOLDER wire
           transport_listener.c transport_nng.c transport_socket.c transport_tcp.c
           websocket.c websocket_upgrade.c
   DEPENDS gm_base gm_trust gm_http gm_message
-  PRIVATE nng::nng PkgConfig::SODIUM)
+  PRIVATE nng::nng PkgConfig::MD PkgConfig::SODIUM)

@@ -3,11 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "trust/sha1.h"
+#include <sha1.h>
+
 #include "wire/address.h"
 #include "wire/http_head.h"
 
-enum { ACCEPT_SIZE = GM_BASE64_SIZE(GM_SHA1_SIZE), SERVER_CHARS_MAX = 40 };
+enum { ACCEPT_SIZE = GM_BASE64_SIZE(SHA1_DIGEST_LENGTH), SERVER_CHARS_MAX = 40 };
 
 static const char REFUSAL[] =
     "This is a Gradmill broker. Workers and buyers reach it by WebSocket, as wss://HOST.\n";
@@ -17,12 +18,12 @@ static const char REFUSAL[] =
 static void accept_header_derive(const char *key, char out[static ACCEPT_SIZE])
 {
     static const char guid[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-    struct gm_sha1 sha1;
-    uint8_t hash[GM_SHA1_SIZE];
-    gm_sha1_init(&sha1);
-    gm_sha1_update(&sha1, key, GM_UPGRADE_KEY_SIZE - 1);
-    gm_sha1_update(&sha1, guid, sizeof guid - 1);
-    gm_sha1_final(&sha1, hash);
+    SHA1_CTX sha1;
+    uint8_t hash[SHA1_DIGEST_LENGTH];
+    SHA1Init(&sha1);
+    SHA1Update(&sha1, (const uint8_t *)key, GM_UPGRADE_KEY_SIZE - 1);
+    SHA1Update(&sha1, (const uint8_t *)guid, sizeof guid - 1);
+    SHA1Final(hash, &sha1);
     (void)gm_base64_encode(out, hash, sizeof hash);
 }
 

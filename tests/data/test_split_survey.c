@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/buf_print.h"
 #include "base/text.h"
 #include "data/files.h"
 #include "data/split_survey.h"
@@ -234,6 +235,16 @@ Test(split_survey, never_trains_on_what_the_card_holds_out)
         {"", parts, "# An example\n" PARTS("data/part-a*", "data/part-b*"), NULL},
         {"/data/part-a.parquet", parts, PARTS("data/part-a*", "data/part-b*"), NULL},
         {"/data/*-b*", parts, PARTS("data/part-a*", "data/part-b*"), NULL},
+        {"", parts, PARTS("&b data/part-b*", "*b"), "data/part-b.parquet"},
+        {"", parts, PARTS("x", ">-\n      data/part-b*"), "data/part-b.parquet"},
+        {"", parts, CONFIG("  x: &x {path: data/*-b.*}\n  data_files: [{<<: *x, split: test}]\n"),
+         "data/part-b.parquet"},
+        {"", parts, PARTS("x", "'data/part-b*"), "cannot be read (line 11: "},
+        {"/data/*", parts, PARTS("x", "*b"), "(line 9: an alias has no anchor)"},
+        {"", parts, PARTS("x", "&b [*b]"), "an alias has no anchor"},
+        {"", parts, PARTS("x", "caf\xe9 au lait"), "UTF-8"},
+        {"/data/part-a.parquet", parts, PARTS("x", "'data/part-b*"), NULL},
+        {"", parts, "---\nThis is: no: [card\n---\nconfigs:\n", NULL},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct gm_folder folder = gm_folder_new();
@@ -250,4 +261,47 @@ Test(split_survey, never_trains_on_what_the_card_holds_out)
         gm_split_survey_fini(&survey);
         gm_folder_free(&folder);
     }
+}
+
+/* Surveys a folder whose card has `count` pieces after `start`. A piece may name its own number and
+   the one before. */
+static void hostile_card_expect(const char *start, const char *before, const char *between,
+                                const char *after, unsigned count, const char *refusal)
+{
+    struct gm_folder folder = gm_folder_new();
+    struct gm_split_survey survey;
+    struct gm_error err = {0};
+    struct gm_buf card;
+    gm_buf_init(&card, 64 << 20);
+    gm_buf_print(&card, "---\nconfigs:\n%s", start);
+    for (unsigned i = 0; i < count; i++) {
+        if (between == NULL)
+            gm_buf_print(&card, "%s", before);
+        else
+            gm_buf_print(&card, "%s%u%s%u%s", before, i + 1, between, i, after);
+    }
+    gm_buf_print(&card, "\n---\n");
+    files_create(&folder, "a.csv b.csv");
+    gm_folder_write(&folder, "README.md", card.data, card.size_bytes);
+    cr_assert_eq(gm_splits_survey(gm_folder_path(&folder, "."), &training, &survey, &err),
+                 GM_USAGE);
+    cr_assert(strstr(err.text, refusal) != NULL, "%s", err.text);
+    gm_split_survey_fini(&survey);
+    gm_folder_free(&folder);
+    gm_buf_fini(&card);
+}
+
+Test(split_survey, refuses_cards_that_nest_or_expand_without_bound)
+{
+    hostile_card_expect(" ", "[", NULL, NULL, 1000000, "line 3: it is nested too deeply");
+    hostile_card_expect("", "- ", NULL, NULL, 1000000, "line 3: it is nested too deeply");
+    hostile_card_expect("- &n0 x\n", "- &n", " [*n", "]\n", 100000, "aliases expand too far");
+    /* Each of these lines doubles the one before. */
+    hostile_card_expect("- &x x\n", "- &x [*x, *x]\n", NULL, NULL, 64, "aliases expand too far");
+}
+
+Test(split_survey, reads_a_card_with_very_many_configs_to_its_end)
+{
+    hostile_card_expect("", "- &n", " {split: test, path: x", "}\n- {split: dev, path: b.csv}\n",
+                        20000, "assigns b.csv to the split \"dev\"");
 }

@@ -19,7 +19,7 @@ for file in include/gradmill.h lib/libgradmill.so.0 lib/pkgconfig/gradmill.pc li
     grep -q "/$file" "$work/list" || fail "$file is missing"
 done
 # Licences come from the packages, and all that was linked is named.
-for library in sodium nng mbedtls hwloc sqlite3 jansson cbor; do
+for library in sodium nng mbedtls hwloc sqlite3 jansson cbor md yaml; do
     grep -q "/licences/lib$library.*\.txt$" "$work/list" || fail "the licence of $library is missing"
 done
 grep -q '/licences/zlib1g.*\.txt$' "$work/list" || fail "the licence of zlib is missing"

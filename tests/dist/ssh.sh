@@ -15,7 +15,7 @@ job_write job 12 2 0
 train_alone job
 
 host_make bare
-for name in libsodium libnng libhwloc libsqlite3 libjansson libcbor libcurl libmicrohttpd libmbed libOpenCL; do
+for name in libsodium libnng libhwloc libsqlite3 libjansson libcbor libyaml libcurl libmicrohttpd libmbed libOpenCL; do
     for file in /usr/lib/*-linux-gnu/"$name"*.so* /usr/bin/python3 /usr/bin/cc; do
         [ ! -f "$file" ] || host_setup="$host_setup && mount --bind /dev/null $(realpath "$file")"
     done

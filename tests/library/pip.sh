@@ -20,7 +20,7 @@ if [ "$2" = wheel ]; then
     package=$(ls "$dir"/dist/gradmill-*-py3-none-manylinux_2_28_*.whl) || fail "the wheel has another tag"
     "$dir/venv/bin/pip" install "${package}[server]" >"$dir/pip.log" 2>&1 || fail "pip did not install the wheel"
     installed=$(echo "$dir"/venv/lib/python*/site-packages)
-    for library in sodium nng mbedtls hwloc sqlite3 jansson cbor; do
+    for library in sodium nng mbedtls hwloc sqlite3 jansson cbor md yaml; do
         ls "$installed"/gradmill-*/licenses/third-party/lib$library* >/dev/null || fail "no licence of $library"
     done
     if ldd "$dir/venv/bin/gradmill" "$installed/gradmill/libgradmill.so" | grep '=>' |

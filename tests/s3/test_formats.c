@@ -1,4 +1,4 @@
-/* Tests the formats that the S3 client implements itself: MD5, XML, the shared credentials file and
+/* Tests the formats that the S3 client implements itself: XML, the shared credentials file and
    endpoint URLs. */
 #include "gm_test.h"
 
@@ -7,37 +7,9 @@
 
 #include "s3/credentials.h"
 #include "s3/endpoint.h"
-#include "s3/md5.h"
 #include "s3/xml.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
-
-Test(md5, digests_are_those_of_rfc_1321_however_the_input_is_cut)
-{
-    static const char *const suite[][2] = {
-        {"", "d41d8cd98f00b204e9800998ecf8427e"},
-        {"abc", "900150983cd24fb0d6963f7d28e17f72"},
-        {"message digest", "f96b697d7cb7938d525a2f31aaf161d0"},
-        {"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789",
-         "d174ab98d277d9f5a5611c2c9f419d9f"},
-        {"12345678901234567890123456789012345678901234567890123456789012345678901234567890",
-         "57edf4a22be3c955ac49da2e2107b67a"},
-    };
-    for (size_t i = 0; i < COUNT(suite); i++) {
-        const uint8_t *text = (const uint8_t *)suite[i][0];
-        for (size_t length = strlen(suite[i][0]), cut = 0; cut <= length; cut++) {
-            struct gm_md5 md5;
-            uint8_t digest[GM_MD5_BYTES];
-            char hex[2 * GM_MD5_BYTES + 1];
-            gm_md5_init(&md5);
-            gm_md5_update(&md5, (struct gm_bytes){text, cut});
-            gm_md5_update(&md5, (struct gm_bytes){text + cut, length - cut});
-            gm_md5_final(&md5, digest);
-            gm_hex_encode(hex, digest, sizeof digest);
-            cr_assert_str_eq(hex, suite[i][1]);
-        }
-    }
-}
 
 static const char document[] =
     "\xef\xbb\xbf<?xml version=\"1.0\"?>\n  <!-- <Key>no</Key> --><List xmlns=\"http://a/b/\">\n"

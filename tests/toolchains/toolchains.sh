@@ -28,8 +28,8 @@ END
     done
 }
 
-# Imitates Ubuntu 22.04, but with Debian 12's nng, libsodium and libcbor. The machine appears to
-# have a T4 whose driver is too old for nvcc 13.
+# Imitates Ubuntu 22.04, but with Debian 12's nng, libsodium, libcbor, libmd and libyaml. The
+# machine appears to have a T4 whose driver is too old for nvcc 13.
 use_ubuntu22() {
     environment_make env gcc=11.4 gxx=11.4 sqlite=3.37 libhwloc=2.7
     environment_make tools cmake=3.22 python=3.10
@@ -51,7 +51,7 @@ use_ubuntu24() {
 # names.
 use_newest() {
     environment_make env gcc gxx binutils cmake ninja pkg-config nng libsodium libhwloc libxml2-devel sqlite jansson \
-        libcbor zlib pocl-cpu=7
+        libcbor zlib libmd yaml pocl-cpu=7
     # Borrow the system's Criterion test library, since conda-forge has none.
     mkdir "$home/bin/include"
     ln -s /usr/include/criterion "$home/bin/include/"

@@ -30,6 +30,20 @@ endfunction()
 library_add(zlib STATIC SOURCES *.c EXCEPT "gz[a-z]+" HEADERS .)
 add_library(PkgConfig::ZLIB ALIAS zlib)
 
+# Windows' own DLLs export MD5 functions with libmd's names and other arguments, so libmd's get a prefix.
+file(CONFIGURE OUTPUT libmd/private/config.h CONTENT "")
+library_add(libmd STATIC SOURCES src/md5.c src/sha1.c HEADERS include)
+target_include_directories(libmd PRIVATE ${made}/libmd/private)
+foreach(name MD5Init MD5Update MD5Final)
+  target_compile_definitions(libmd PUBLIC ${name}=libmd_${name})
+endforeach()
+add_library(PkgConfig::MD ALIAS libmd)
+
+# libyaml's version can be 0, since we never ask for it.
+library_add(libyaml STATIC SOURCES src/api.c src/parser.c src/reader.c src/scanner.c HEADERS include
+  DEFINE YAML_VERSION_MAJOR=0 YAML_VERSION_MINOR=0 YAML_VERSION_PATCH=0 YAML_VERSION_STRING="0")
+add_library(PkgConfig::YAML ALIAS libyaml)
+
 set(json_inline inline)
 foreach(feature long_long localeconv atomic_builtins sync_builtins)
   set(json_have_${feature} 1)

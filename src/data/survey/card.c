@@ -1,140 +1,63 @@
 /* Splits are normally recognized by their file names, but a Hugging Face dataset card (README.md)
-   may assign the files differently. This parses just enough of the card's YAML to notice that. */
+   may assign the files differently. This reads the card's "configs" to notice that. */
 #include <stdio.h>
 
 #include "base/file.h"
+#include "base/size.h"
 #include "base/text.h"
+#include "base/text_view.h"
+#include "data/survey/front_matter.h"
 #include "data/survey/listing.h"
 
 enum { CARD_BYTES_MAX = 64 << 20, PARENTS_MAX = 3 };
 
 static const char card_name[] = "README.md";
 
-/* ---- the YAML ---- */
+/* ---- the card's configs ---- */
 
-struct scanner {
-    const char *at;
-    const char *line; /* the start of the current line */
-    size_t indent;  /* the column of the dashes that begin a config, or SIZE_MAX before the first */
-    unsigned depth; /* the nesting depth of brackets and braces */
-    char word[GM_PATH_MAX];
-};
-
-enum token { END, CONFIG, KEY, VALUE };
-
-static bool is_blank(char c)
+/* Returns the card's front matter if it has "configs", and otherwise nothing, since any README.md
+   may begin with dashes. */
+static struct gm_bytes front_matter_find(const char *card)
 {
-    return strchr(" \t\r\n", c) != NULL;
-}
-
-static bool word_ends(const struct scanner *in, const char *at, char quote)
-{
-    if (strchr("\r\n", *at) != NULL)
-        return true;
-    if (quote != '\0')
-        return *at == quote;
-    return (*at == ':' && is_blank(at[1])) || (*at == '#' && is_blank(at[-1])) ||
-           (in->depth > 0 && strchr(",]}", *at) != NULL);
-}
-
-static enum token word_read(struct scanner *in)
-{
-    const char quote = (char)(*in->at == '"' || *in->at == '\'' ? *in->at++ : '\0');
-    const char *begin = in->at;
-    while (!word_ends(in, in->at, quote))
-        in->at++;
-    size_t size = (size_t)(in->at - begin);
-    while (size > 0 && is_blank(begin[size - 1]))
-        size--;
-    (void)snprintf(in->word, sizeof in->word, "%.*s", (int)size, begin);
-    in->at += quote != '\0' && *in->at == quote;
-    const bool is_key = *in->at == ':';
-    in->at += is_key;
-    return is_key ? KEY : VALUE;
-}
-
-/* Returns the next token of the "configs" list, or END at the next top-level key or the end of the
-   front matter. */
-static enum token token_read(struct scanner *in)
-{
-    for (; *in->at != '\0'; in->at++) {
-        const char *at = in->at;
-        const size_t column = (size_t)(at - in->line);
-        const bool dash = *at == '-' && is_blank(at[1]);
-        if (column == 0 && in->depth == 0 && !dash && !is_blank(*at) && *at != '#')
-            return END;
-        if (dash && column <= in->indent) {
-            in->indent = column;
-            in->at++;
-            return CONFIG;
-        }
-        if (*at == '\n')
-            in->line = at + 1;
-        else if (*at == '#' || *at == '&') /* A comment or an anchor is skipped. */
-            in->at += strcspn(at, *at == '#' ? "\n" : " \n") - 1;
-        else if (*at == '[' || *at == '{')
-            in->depth++;
-        else if (*at == ']' || *at == '}')
-            in->depth -= in->depth > 0;
-        else if (!dash && !is_blank(*at) && *at != ',')
-            return word_read(in);
-    }
-    return END;
-}
-
-/* Returns the text after "configs:" in the front matter, or NULL. */
-static const char *configs_find(const char *card)
-{
-    static const char key[] = "\nconfigs:";
-    card += strspn(card, "\xef\xbb\xbf \r\n");
+    card += strspn(card, GM_BYTE_ORDER_MARK " \r\n");
     const char *end = strncmp(card, "---", 3) == 0 ? strstr(card, "\n---") : NULL;
-    const char *found = end != NULL ? strstr(card, key) : NULL;
-    return found != NULL && found < end ? found + strlen(key) : NULL;
+    const char *configs = end != NULL ? strstr(card, "\nconfigs:") : NULL;
+    return (struct gm_bytes){(const uint8_t *)card,
+                             configs != NULL && configs < end ? (size_t)(end + 1 - card) : 0};
 }
 
-/* Parses the card's "configs", and appends an object for each split of each config. It holds the
-   "split" name, its file patterns as "path", and a "config" object with any "data_dir". Returns
-   false if out of memory. */
-static bool entries_read(const char *text, json_t *entries)
+/* Appends the patterns in `paths`, which is one string or a list of them. */
+static bool patterns_add(json_t *entries, const char *split, json_t *folder, json_t *paths)
 {
-    struct scanner in = {.at = text, .line = text - strlen("configs:"), .indent = SIZE_MAX};
-    json_t *config = json_object(), *entry = NULL;
-    enum { OTHER, DATA_DIR, SPLIT, PATH } field = OTHER;
-    int failed = 0;
-    for (enum token token; (token = token_read(&in)) != END;) {
-        if (token == CONFIG) {
-            json_decref(config);
-            config = json_object();
-            entry = NULL;
-            field = OTHER;
-        } else if (token == KEY) {
-            /* A split may also be the key of its paths, as in "test: b.csv". */
-            const bool named = gm_listing_split_from_name(in.word) != GM_USE_NONE;
-            field = strcmp(in.word, "data_dir") == 0        ? DATA_DIR
-                    : strcmp(in.word, "split") == 0         ? SPLIT
-                    : strcmp(in.word, "path") == 0 || named ? PATH
-                                                            : OTHER;
-            if (field < SPLIT)
-                continue;
-            if (entry == NULL || named || json_object_get(entry, in.word) != NULL) {
-                entry = json_pack("{s:O}", "config", config);
-                entry = json_array_append_new(entries, entry) == 0 ? entry : NULL;
-            }
-            if (named)
-                failed |= json_object_set_new(entry, "split", json_string_nocheck(in.word));
-            if (field == PATH)
-                failed |= json_object_set_new(entry, "path", json_array());
-        } else if (field == PATH) {
-            failed |=
-                json_array_append_new(json_object_get(entry, "path"), json_string_nocheck(in.word));
-        } else if (field != OTHER) {
-            failed |= json_object_set_new(field == SPLIT ? entry : config,
-                                          field == SPLIT ? "split" : "data_dir",
-                                          json_string_nocheck(in.word));
-        }
+    bool added = !json_is_string(paths) || split == NULL ||
+                 json_array_append_new(entries, json_pack("{s:o, s:O, s:O*}", "split",
+                                                          json_string_nocheck(split), "path", paths,
+                                                          "data_dir", folder)) == 0;
+    for (size_t i = 0; i < json_array_size(paths) && added; i++)
+        added = patterns_add(entries, split, folder, json_array_get(paths, i));
+    return added;
+}
+
+/* Appends an object for each file pattern below `node`. It holds the "split", the pattern as
+   "path", and any "data_dir" of its config. Returns false if out of memory. */
+static bool entries_add(json_t *entries, json_t *node, json_t *folder)
+{
+    const char *key;
+    json_t *child;
+    if (json_object_get(node, "data_dir") != NULL)
+        folder = json_object_get(node, "data_dir");
+    bool added = patterns_add(entries, json_string_value(json_object_get(node, "split")), folder,
+                              json_object_get(node, "path"));
+    for (size_t i = 0; i < json_array_size(node) && added; i++)
+        added = entries_add(entries, json_array_get(node, i), folder);
+    json_object_foreach(node, key, child)
+    {
+        /* A split may also be the key of its paths, as in "test: b.csv". */
+        const char *split = gm_listing_split_from_name(key) != GM_USE_NONE ? key : NULL;
+        added = added && patterns_add(entries, split, folder, child) &&
+                entries_add(entries, child, folder);
     }
-    json_decref(config);
-    return failed == 0;
+    return added;
 }
 
 /* ---- the card's splits ---- */
@@ -170,16 +93,13 @@ static bool path_matches(const char *folder, const char *path, const char *name)
 static const char *split_of(const json_t *entries, const char *name, bool held)
 {
     for (size_t i = 0; i < json_array_size(entries); i++) {
-        const json_t *entry = json_array_get(entries, i), *paths = json_object_get(entry, "path");
+        const json_t *entry = json_array_get(entries, i);
         const char *split = json_string_value(json_object_get(entry, "split"));
-        const char *folder =
-            json_string_value(json_object_get(json_object_get(entry, "config"), "data_dir"));
-        if (split == NULL || (gm_listing_split_from_name(split) > GM_USE_TRAINING) != held)
+        const char *folder = json_string_value(json_object_get(entry, "data_dir"));
+        if ((gm_listing_split_from_name(split) > GM_USE_TRAINING) != held)
             continue;
-        for (size_t k = 0; k < json_array_size(paths); k++) {
-            if (path_matches(folder, json_string_value(json_array_get(paths, k)), name))
-                return split;
-        }
+        if (path_matches(folder, json_string_value(json_object_get(entry, "path")), name))
+            return split;
     }
     return NULL;
 }
@@ -216,8 +136,32 @@ static enum gm_status entries_check(const struct listing *list, const char *root
                         list->data, card_name, held, split);
 }
 
-/* Checks the dataset card in the folder that the first `size` bytes of `path` name. A missing or
-   unreadable card passes. */
+/* Checks the training files against the front matter of the card in `folder`. A card that cannot be
+   parsed may hold out any file, so only a single file that the user has named passes then. */
+static enum gm_status configs_check(const struct listing *list, const char *root,
+                                    const char *folder, struct gm_bytes yaml, struct gm_error *err)
+{
+    struct gm_error why;
+    json_t *card;
+    enum gm_status status = gm_front_matter_parse(yaml, &card, &why);
+    if (status == GM_INVALID && !list->folder && list->count == 1)
+        return GM_OK;
+    if (status == GM_INVALID)
+        return gm_error_set(err, GM_USAGE,
+                            "%.200s%s: its YAML, which assigns files to splits, cannot be read "
+                            "(%.100s); correct it, or give a single file to train on",
+                            folder, card_name, why.text);
+    json_t *entries = json_array();
+    status = status == GM_OK && entries_add(entries, json_object_get(card, "configs"), NULL)
+                 ? entries_check(list, root, folder, entries, err)
+                 : gm_error_no_memory(err);
+    json_decref(entries);
+    json_decref(card);
+    return status;
+}
+
+/* Checks the dataset card in the folder that the first `size` bytes of `path` name. A card that is
+   missing or cannot be opened passes. */
 static enum gm_status card_check(const struct listing *list, const char *root, const char *path,
                                  size_t size, struct gm_error *err)
 {
@@ -227,16 +171,11 @@ static enum gm_status card_check(const struct listing *list, const char *root, c
     gm_text_append(card, sizeof card, "%.*s%s", (int)size, path, card_name);
     const bool read = gm_path_is_file(card) && gm_file_read(card, &text, NULL) == GM_OK;
     gm_buf_append(&text, "", 1);
-    const char *configs =
-        read && text.status == GM_OK ? configs_find((const char *)text.data) : NULL;
-    enum gm_status status = GM_OK;
-    if (configs != NULL) {
-        json_t *entries = json_array();
-        card[size] = '\0';
-        status = entries_read(configs, entries) ? entries_check(list, root, card, entries, err)
-                                                : gm_error_no_memory(err);
-        json_decref(entries);
-    }
+    const struct gm_bytes yaml =
+        front_matter_find(read && text.status == GM_OK ? (const char *)text.data : "");
+    card[gm_size_min(size, sizeof card - 1)] = '\0';
+    const enum gm_status status =
+        yaml.size_bytes > 0 ? configs_check(list, root, card, yaml, err) : GM_OK;
     gm_buf_fini(&text);
     return status;
 }
