@@ -175,21 +175,18 @@ json_t *gm_owner_status_json(struct gm_owner *owner, bool fresh)
     char hex[GM_KEY_HEX_SIZE];
     json_t *earnings = gm_earnings_feed_json(owner->feed, fresh);
     const char *total = json_string_value(json_object_get(earnings, "total"));
-    const struct gm_earnings_sum sum = gm_earnings_sum(&owner->earnings);
     const char *state = state_read(owner, &order);
     const char *currency = json_string_value(json_object_get(earnings, "currency"));
-    json_t *view = json_pack(
-        "{s:s, s:s, s:o, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s:o, s:o}", "worker",
-        gm_key_public_hex(hex, owner->key), "state", state, "why",
-        gm_json_text(order.why, strlen(order.why)), "seconds",
-        (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000), "accepted",
-        (json_int_t)sum.accepted, "accepted_earlier", (json_int_t)sum.earlier, "operations",
-        (json_int_t)sum.operations, "credits", total != NULL ? total : "0", "slots",
-        gm_owner_slots_view(owner, &order, currency), "traffic", traffic_view(owner->lending),
-        "earnings", earnings, "trouble", problem_text_json(owner->lending));
+    json_t *view = json_pack("{s:s, s:s, s:o, s:I, s:i, s:i, s:s, s:o, s:o, s:o, s:o}", "worker",
+                             gm_key_public_hex(hex, owner->key), "state", state, "why",
+                             gm_json_text(order.why, strlen(order.why)), "seconds",
+                             (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000),
+                             "accepted", 0, "operations", 0, "credits", total != NULL ? total : "0",
+                             "slots", gm_owner_slots_view(owner, &order, currency), "traffic",
+                             traffic_view(owner->lending), "earnings", earnings, "trouble",
+                             problem_text_json(owner->lending));
     json_t *warnings = warnings_view(owner, false);
-    /* Each device names the trouble with the broker, but an invitation is redeemed before they
-     * open. */
+    /* Each device names a trouble with the broker, but none is open while an invitation waits. */
     (void)pthread_mutex_lock(&owner->lock);
     if (json_array_size(json_object_get(view, "slots")) == 0 && owner->unreachable[0] != '\0')
         (void)json_array_append_new(warnings,
@@ -452,7 +449,6 @@ void gm_owner_device_pauses_restore(struct gm_owner *owner)
 
 void gm_owner_start(struct gm_owner *owner, const char *folder)
 {
-    gm_earnings_init(&owner->earnings);
     owner->start_ns = gm_clock_monotonic_ns();
     owner->folder = folder;
     pause_restore(owner, ALL_DEVICES, false);

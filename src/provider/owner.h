@@ -9,7 +9,6 @@
 #include "provider/device_names.h"
 #include "provider/tally.h"
 #include "trust/key.h"
-#include "worker/server/earnings.h"
 
 /* A worker that runs as a service has its control socket here, for local users in the service's
    group. */
@@ -18,7 +17,6 @@
 struct gm_owner {
     struct gm_control *control; /* the control socket, or NULL if there is none */
     struct gm_lending *lending;
-    struct gm_earnings earnings;
     struct gm_tally tally;
     struct gm_earnings_feed *feed;
     const struct gm_log *log;

@@ -43,28 +43,26 @@ struct run {
 
 /* ---- reporting accepted work ---- */
 
-static json_t *totals_json(gradmill_worker *worker)
+static json_t *totals_json(const struct gm_tally_work *work)
 {
-    const struct gm_earnings_sum sum = gm_earnings_sum(&worker->owner.earnings);
-    return json_pack("{s:I, s:I}", "accepted", (json_int_t)sum.accepted, "operations",
-                     (json_int_t)sum.operations);
+    return json_pack("{s:I, s:I}", "accepted", (json_int_t)work->accepted, "operations",
+                     (json_int_t)work->operations);
 }
 
-static void accepted_work_log(struct run *run)
+static void accepted_work_log(struct run *run, const struct gm_tally_work *work)
 {
-    const struct gm_earnings_sum earned = gm_earnings_sum(&run->worker->owner.earnings);
     const uint64_t passed_ns = gm_clock_monotonic_ns() - run->account.start_ns;
     char time[GM_TEXT_SIZE_CHARS], operations[GM_TEXT_SIZE_CHARS], speed[GM_FIGURE_TEXT_SIZE];
     (void)gm_text_from_seconds(time, (double)passed_ns * 1e-9);
-    if (earned.busy_ns == 0) {
+    if (work->busy_ns == 0) {
         gm_log(&run->worker->log, GM_LOG_INFO, "no task accepted in %s", time);
         return;
     }
     gm_log(&run->worker->log, GM_LOG_INFO, "%llu task%s accepted in %s: %s operations at %s",
-           (unsigned long long)earned.accepted, gm_text_s(earned.accepted), time,
-           gm_text_from_count(operations, earned.operations),
+           (unsigned long long)work->accepted, gm_text_s(work->accepted), time,
+           gm_text_from_count(operations, work->operations),
            gm_figure_text(speed, GM_FIGURE_MATMUL,
-                          (double)earned.operations * 1e9 / (double)earned.busy_ns));
+                          (double)work->operations * 1e9 / (double)work->busy_ns));
 }
 
 static void log_timer_start(struct account *account)
@@ -74,24 +72,19 @@ static void log_timer_start(struct account *account)
     account->due_ns = account->start_ns + account->wait_s * 1000000000;
 }
 
-/* Counts a signed token that the runner has stored. Only if it shows a newly accepted task, it
-   sends an event and may log the totals: first after a minute, and then at growing intervals. */
-static void receipt_count(void *ctx, struct gm_bytes token)
+/* Sends an event for a newly accepted task, and may log the totals: first after a minute, and then
+ * at growing intervals. */
+static void accepted_task_report(void *ctx, const struct gm_tally_work *work)
 {
     struct run *run = ctx;
     struct account *account = &run->account;
-    struct gm_earnings *earnings = &run->worker->owner.earnings;
-    const uint64_t accepted = gm_earnings_sum(earnings).accepted;
     const uint64_t now_ns = gm_clock_monotonic_ns();
-    gm_earnings_add(earnings, token);
-    if (gm_earnings_sum(earnings).accepted == accepted)
-        return;
-    json_t *event = totals_json(run->worker);
+    json_t *event = totals_json(work);
     (void)json_object_set_new(event, "event", json_string("task"));
     gm_events_add(&run->worker->events, event);
     if (now_ns < account->due_ns)
         return;
-    accepted_work_log(run);
+    accepted_work_log(run, work);
     account->wait_s = 2 * account->wait_s < TELL_MOST_S ? 2 * account->wait_s : TELL_MOST_S;
     account->due_ns = now_ns + account->wait_s * 1000000000;
 }
@@ -334,10 +327,9 @@ static enum gm_status runner_make(struct run *run, struct gm_error *err)
     config.processor = reference_cpu_open;
     config.reopen_ctx = run;
     config.models = (struct gm_source_models){weights_find, run};
-    config.keep = receipt_count;
-    config.keep_ctx = run;
     GM_TRY(gm_runner_new(&config, &run->runner, err));
     log_timer_start(&run->account);
+    gm_tally_watch(&worker->owner.tally, accepted_task_report, run);
     gm_owner_devices_set(&worker->owner, run->slots, &run->devices, config.slot_first);
     json_t *ready = ready_json(run);
     const enum gm_status status =
@@ -394,7 +386,7 @@ static void *work_main(void *arg)
     gm_owner_close(&worker->owner);
     gm_lending_end(&worker->lending);
     if (run->runner != NULL)
-        accepted_work_log(run);
+        accepted_work_log(run, &worker->owner.tally.work);
     gm_runner_farewell(&worker->config, exit_reason(run));
     gm_runner_free(run->runner);
     gm_presence_free(run->presence);
@@ -427,7 +419,7 @@ static enum gm_status thread_start_and_events_deliver(struct run *run, struct gm
         gm_call_event_emit(run->call, json_pack("{s:s}", "event", "alive"));
     }
     (void)pthread_join(thread, NULL);
-    GM_TRY(gm_call_result(run->call, totals_json(worker), err));
+    GM_TRY(gm_call_result(run->call, totals_json(&worker->owner.tally.work), err));
     return run->status;
 }
 

@@ -83,9 +83,19 @@ static void lease_token_record(struct gm_tally *tally, struct gm_bytes token)
     (void)json_object_set_new(state_object(tally, "open"), lease_name(name, lease.lease), open);
 }
 
+/* Tells a token of this run from one that an earlier process left uncounted. */
+static bool is_of_this_run(const struct gm_tally *tally, uint64_t issued_s)
+{
+    return tally->caught_up || issued_s > tally->start_s;
+}
+
+static struct gm_energy *energy_meter(const struct gm_tally *tally)
+{
+    return tally->lending != NULL ? tally->lending->energy : NULL;
+}
+
 /* Records a result from the worker's attestation. A result that an earlier process left uncounted
-   is not marked as metered, since its energy is unknown: that process was an older version, or was
-   killed before it had saved the energy. */
+   is not marked as metered, since that process has not saved its energy. */
 static void result_token_record(struct gm_tally *tally, struct gm_bytes token)
 {
     char name[LEASE_NAME_SIZE];
@@ -95,9 +105,16 @@ static void result_token_record(struct gm_tally *tally, struct gm_bytes token)
     json_t *open = json_object_get(state_object(tally, "open"), lease_name(name, said.work.lease));
     count_set(open, "flops", said.work.flops);
     count_set(open, "busy_ns", said.time.device_busy_ns);
-    count_set(open, "metered",
-              tally->lending->energy != NULL &&
-                  (tally->caught_up || said.issued_s > tally->start_s));
+    count_set(open, "metered", energy_meter(tally) != NULL && is_of_this_run(tally, said.issued_s));
+}
+
+static void run_work_add(struct gm_tally *tally, const json_t *lease)
+{
+    tally->work.accepted++;
+    tally->work.operations += json_count_get(lease, "flops");
+    tally->work.busy_ns += json_count_get(lease, "busy_ns");
+    if (tally->watcher != NULL)
+        tally->watcher(tally->watcher_ctx, &tally->work);
 }
 
 /* Counts a verdict and removes its lease from the open ones, so that a repeated verdict does not
@@ -122,10 +139,12 @@ static void verdict_token_record(struct gm_tally *tally, struct gm_bytes token)
     tally->counts[GM_TALLY_PAY] += nano;
     if (json_count_get(open, "metered") != 0) {
         tally->counts[GM_TALLY_METERED] += nano;
-        if (price != 0 && tally->lending->energy != NULL)
+        if (price != 0 && energy_meter(tally) != NULL)
             gm_energy_paid_lease_record(tally->lending->energy, flops,
                                         json_count_get(open, "busy_ns"));
     }
+    if (accepted && is_of_this_run(tally, verdict.issued_s))
+        run_work_add(tally, open);
     (void)json_object_del(state_object(tally, "open"), name);
 }
 
@@ -230,23 +249,42 @@ static bool receipts_piece_read(struct gm_tally *tally, const char *name)
     return got_bytes == PIECE_BYTES && used_bytes > 0;
 }
 
-/* Brings the counts up to date, under the lock. Returns whether more receipts remain. */
-static bool counts_update(struct gm_tally *tally)
+/* Counts new receipts, up to the first file that has more than a piece of them. Returns whether
+   more remain. */
+static bool receipts_read(struct gm_tally *tally)
 {
     char folder[GM_PATH_MAX];
-    struct gm_runner_look look;
     struct gm_names names;
     bool behind = false;
-    if (gm_lending_runner_snapshot(tally->lending, &look)) {
-        tally->counts[GM_TALLY_RETURNED] += look.returned_count - tally->returned_count;
-        tally->returned_count = look.returned_count;
-    }
-    abandoned_results_mark(tally);
     (void)snprintf(folder, sizeof folder, "%s/receipts", tally->folder);
     (void)gm_dir_list(folder, &names, NULL);
     for (size_t i = 0; i < names.count && !behind; i++)
         behind = receipts_piece_read(tally, names.names[i]);
     gm_names_fini(&names);
+    return behind;
+}
+
+struct gm_tally_work gm_tally_receipts_sum(const char *folder, const struct gm_key_public *key,
+                                           const struct gm_key_public *broker)
+{
+    struct gm_tally tally = {
+        .folder = folder, .key = key, .broker = broker, .caught_up = true, .state = json_object()};
+    for (bool behind = tally.state != NULL; behind;)
+        behind = receipts_read(&tally);
+    json_decref(tally.state);
+    return tally.work;
+}
+
+/* Brings the counts up to date, under the lock. Returns whether more receipts remain. */
+static bool counts_update(struct gm_tally *tally)
+{
+    struct gm_runner_look look;
+    if (gm_lending_runner_snapshot(tally->lending, &look)) {
+        tally->counts[GM_TALLY_RETURNED] += look.returned_count - tally->returned_count;
+        tally->returned_count = look.returned_count;
+    }
+    abandoned_results_mark(tally);
+    const bool behind = receipts_read(tally);
     open_leases_expire(tally, behind);
     tally->caught_up = tally->caught_up || !behind;
     return behind;
@@ -401,6 +439,16 @@ void gm_tally_start(struct gm_tally *tally)
     tally->state = NULL;
 }
 
+void gm_tally_watch(struct gm_tally *tally, gm_tally_watcher *watcher, void *ctx)
+{
+    if (!tally->started)
+        return;
+    (void)pthread_mutex_lock(&tally->lock);
+    tally->watcher = watcher;
+    tally->watcher_ctx = ctx;
+    (void)pthread_mutex_unlock(&tally->lock);
+}
+
 void gm_tally_stop(struct gm_tally *tally)
 {
     if (tally->state == NULL)
@@ -427,6 +475,8 @@ void gm_tally_totals_json_add(struct gm_tally *tally, json_t *view)
     (void)pthread_mutex_lock(&tally->lock);
     if (tally->state != NULL)
         (void)counts_update(tally);
+    count_set(view, "accepted", tally->work.accepted);
+    count_set(view, "operations", tally->work.operations);
     for (size_t i = 0; i <= GM_TALLY_RETURNED; i++)
         count_set(machine, count_names[i], tally->counts[i]);
     count_set(machine, "pending", tally->pending_count);

@@ -27,6 +27,14 @@ enum gm_tally_count {
     GM_TALLY_COUNTS,
 };
 
+/* Leases that the broker has accepted, with their operations and their device time. */
+struct gm_tally_work {
+    uint64_t accepted, operations, busy_ns;
+};
+
+/* Receives the totals of this run. It is called under the tally's lock, from any thread. */
+typedef void gm_tally_watcher(void *ctx, const struct gm_tally_work *work);
+
 struct gm_tally {
     struct gm_lending *lending; /* The first six fields are borrowed pointers. */
     struct gm_earnings_feed *feed;
@@ -47,17 +55,28 @@ struct gm_tally {
     uint64_t pending_count; /* the number of results that await the broker's verdict */
     /* the number of results whose verdict the worker has stopped asking for */
     uint64_t dropped_count;
+    struct gm_tally_work work; /* what was accepted during this run, which is not stored */
+    gm_tally_watcher *watcher;
+    void *watcher_ctx;
     json_t *state; /* the content of tally.json, or NULL after gm_tally_stop */
 };
 
 /* Starts counting. The caller sets the first six fields, and zeroes the others. A failure is logged
    and does not stop the worker, whose pay does not depend on these counts. */
 void gm_tally_start(struct gm_tally *tally);
-/* Adds the objects "machine" and, with --power-price, "energy" to the status that `gradmill top`
-   shows. Any thread may call this, also after gm_tally_stop. */
+/* Calls `watcher` for each lease that is accepted from now on, until gm_tally_stop has returned. */
+void gm_tally_watch(struct gm_tally *tally, gm_tally_watcher *watcher, void *ctx);
+/* Adds this run's "accepted" and "operations", the object "machine" and, with --power-price,
+   "energy" to the status that `gradmill top` shows. Any thread may call this, also after
+   gm_tally_stop. */
 void gm_tally_totals_json_add(struct gm_tally *tally, json_t *view);
-/* Updates and saves the counts one last time. It does nothing if the tally is not running. */
+/* Updates and saves the counts one last time. It does nothing if the tally is not running.
+   Afterwards `work` may be read without the lock. */
 void gm_tally_stop(struct gm_tally *tally);
+
+/* Returns the accepted work in all receipts of the worker's `folder`, for one key at one broker. */
+struct gm_tally_work gm_tally_receipts_sum(const char *folder, const struct gm_key_public *key,
+                                           const struct gm_key_public *broker);
 
 /* Formats the objects "machine" and "energy" of `view` for people, and calls `row` with a short
    name and a text for each line. */

@@ -5,7 +5,7 @@ gm_test(NAME test_worker SOURCES test_worker.c test_worker_time.c test_worker_de
   test_worker_audit.c test_worker_prove.c test_worker_deal.c test_watchdog.c stage.c
   DEPENDS gm_worker)
 gm_test(NAME test_worker_segment SOURCES test_worker_segment.c test_worker_yield.c segment_stage.c stage.c DEPENDS gm_worker)
-gm_test(NAME test_worker_earnings SOURCES test_earnings.c DEPENDS gm_worker_server)
+gm_test(NAME test_worker_earnings SOURCES test_earnings.c DEPENDS gm_provider)
 gm_test(NAME test_worker_executor SOURCES test_executor.c DEPENDS gm_worker_kit)
 gm_test(NAME test_worker_executor_host SOURCES test_executor_host.c DEPENDS gm_worker_kit)
 gm_test(NAME test_worker_executor_trace SOURCES test_executor_trace.c DEPENDS gm_worker_kit)

@@ -20,9 +20,8 @@
 #include "cli/verb.h"
 #include "client/terms.h"
 #include "device/gpu_choice.h"
+#include "provider/tally.h"
 #include "train/result/file_hash.h"
-#include "trust/token/token_folder.h"
-#include "worker/server/earnings.h"
 
 enum { POLL_MS = 50, NAME_COLUMNS = 10, TEXT_BYTES_MAX = 1 << 16 };
 enum { SHOWN_NANO = 1000000 }; /* three decimals */
@@ -206,28 +205,16 @@ static void fact_tell(const char *name, const char *format, ...)
     (void)putchar('\n');
 }
 
-static enum gm_status token_count(void *ctx, const char *file, struct gm_bytes token,
-                                  struct gm_error *err)
-{
-    (void)file;
-    (void)err;
-    gm_earnings_add(ctx, token);
-    return GM_OK;
-}
-
 /* By the verdicts that the broker signed for it. Those of the house are taken as they are. */
 static void worker_tell(const struct story *story, const struct gm_demo_worker *worker,
                         const char *more)
 {
     char path[GM_DEMO_PATH_MAX];
     char operations[GM_TEXT_SIZE_CHARS], credits[GM_TEXT_CREDITS_CHARS];
-    struct gm_earnings earnings;
-    struct gm_earnings_sum earned = {0};
+    struct gm_tally_work earned = {0};
     bool house = worker == &story->demo.house;
-    gm_earnings_init(&earnings);
-    if (gm_demo_path(&story->demo, worker->name, "receipts", path, NULL) == GM_OK &&
-        gm_token_folder_read(path, token_count, &earnings, NULL) == GM_OK)
-        earned = gm_earnings_sum(&earnings);
+    if (gm_demo_path(&story->demo, worker->name, NULL, path, NULL) == GM_OK)
+        earned = gm_tally_receipts_sum(path, &worker->key, &story->demo.broker_key);
     if (house)
         fact_tell(worker->name, "%llu task%s done, %s operations%s",
                   (unsigned long long)earned.accepted, gm_text_s(earned.accepted),
