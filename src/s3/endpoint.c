@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define UNRESERVED "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_~"
+#include "base/url.h"
 
 enum { URL_MAX = 500 };
 
@@ -23,9 +23,13 @@ bool gm_endpoint_parse(const char *url, const char *bucket, bool virtual_hosted,
     if ((strncmp(url, "https://", 8) != 0 && strncmp(url, "http://", 7) != 0) ||
         strlen(url) > URL_MAX)
         return false;
-    const char *host = strstr(url, "://") + 3, *path = host + strspn(host, UNRESERVED ":[]");
-    size_t path_chars = *path == '/' ? strspn(path, UNRESERVED "/") : 0;
-    if (path == host || path[path_chars] != '\0')
+    struct gm_url_authority authority;
+    const char *host = strstr(url, "://") + 3;
+    if (!gm_url_authority_parse(host, false, &authority))
+        return false;
+    const char *path = authority.path;
+    size_t path_chars = strspn(path, GM_ALPHANUMERIC ".-_~/");
+    if (path[path_chars] != '\0')
         return false;
     path_chars -= path_chars > 0 && path[path_chars - 1] == '/';
     out->has_base_path = path_chars > 0;

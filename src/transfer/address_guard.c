@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/url.h"
 #include "wire/lookup.h"
 
 enum { LINK_ONLY = 2, LOOKUP_WAIT_MS = 6000 };
@@ -83,20 +84,12 @@ static int host_scope_resolve(const char *host)
 
 bool gm_address_guard_host_parse(const char *url, char out[static GM_ADDRESS_CHARS])
 {
-    static const char name[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
-    const char *host = strstr(url, "://");
-    if (host == NULL)
+    struct gm_url_authority parsed;
+    const char *scheme_end = strstr(url, "://");
+    if (scheme_end == NULL || !gm_url_authority_parse(scheme_end + 3, false, &parsed))
         return false;
-    const bool brackets = host[3] == '[';
-    host += 3 + brackets;
-    const size_t chars = strspn(host, brackets ? "0123456789abcdefABCDEF:." : name);
-    const char *rest = host + chars;
-    if (chars == 0 || chars >= GM_ADDRESS_CHARS || (brackets && *rest++ != ']'))
-        return false;
-    if (*rest == ':')
-        rest += 1 + strspn(rest + 1, "0123456789");
-    (void)snprintf(out, GM_ADDRESS_CHARS, "%.*s", (int)chars, host);
-    return *rest == '/';
+    (void)snprintf(out, GM_ADDRESS_CHARS, "%s", parsed.host);
+    return *parsed.path == '/';
 }
 
 bool gm_address_guard_allows_proxied(const char *url, bool broker_is_near)

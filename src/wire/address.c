@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "base/url.h"
 
 /* Where the port's digits begin; NULL when the text is no address. */
 static const char *port_text(const char *address)
@@ -56,21 +57,15 @@ static enum gm_status tcp_split(const char *address, char host[static GM_ADDRESS
 static bool websocket_split(const char *address, char host[static GM_ADDRESS_CHARS],
                             char port[static GM_ADDRESS_CHARS])
 {
-    char tcp[GM_ADDRESS_CHARS + 16];
-    const char *first = strstr(address, "://") + 3;
-    const bool brackets = *first == '[';
-    const char *end = first + brackets;
-    end += strspn(end, brackets ? GM_ALPHANUMERIC ".:" : GM_ALPHANUMERIC ".-_");
-    if (brackets && *end++ != ']')
+    struct gm_url_authority url;
+    if (strlen(address) + 1 >= GM_ADDRESS_CHARS ||
+        !gm_url_authority_parse(strstr(address, "://") + 3, false, &url) ||
+        url.path[strspn(url.path, GM_ALPHANUMERIC "/.-_~")] != '\0')
         return false;
-    const char *path = *end == ':' ? end + 1 + strspn(end + 1, "0123456789") : end;
-    if (strlen(address) + 1 >= GM_ADDRESS_CHARS || (*path != '\0' && *path != '/') ||
-        path[strspn(path, GM_ALPHANUMERIC "/.-_~")] != '\0')
-        return false;
-    const char *usual_port = address[2] == 's' ? ":443" : ":80";
-    (void)snprintf(tcp, sizeof tcp, "tcp://%.*s%s", (int)(path - first), first,
-                   path == end ? usual_port : "");
-    return tcp_split(tcp, host, port, NULL) == GM_OK;
+    const unsigned usual_port = address[2] == 's' ? 443 : 80;
+    (void)snprintf(host, GM_ADDRESS_CHARS, "%s", url.host);
+    (void)snprintf(port, GM_ADDRESS_CHARS, "%u", url.port != 0 ? url.port : usual_port);
+    return true;
 }
 
 enum gm_status gm_address_split(const char *address, char host[static GM_ADDRESS_CHARS],

@@ -9,8 +9,6 @@
 
 #include "base/status.h"
 
-#define GM_ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-
 enum { GM_ADDRESS_CHARS = 256, GM_ADDRESSES_CHARS = 1024 };
 
 /* The two kinds of connection to a broker. Old clients make them to two adjacent TCP ports, new

@@ -9,6 +9,7 @@
 
 #include "base/os/socket.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "wire/http_head.h"
 
 enum { DEFAULT_PORT = 1080 /* curl's default */, SCHEME_CHARS_MAX = 16 };
@@ -52,27 +53,15 @@ static bool credentials_parse(struct gm_proxy *proxy, const char *at, const char
            percent_decode(colon != NULL ? colon + 1 : end, end, proxy->password);
 }
 
-/* Parses "host", "host:port" or "[::1]:port", with or without a trailing slash. */
 static bool authority_parse(struct gm_proxy *proxy, const char *text)
 {
-    char digits[sizeof proxy->port];
-    uint64_t port = DEFAULT_PORT;
-    const bool brackets = *text == '[';
-    const size_t host_chars = strcspn(text + brackets, brackets ? "]" : ":/");
-    const char *rest = text + brackets + host_chars;
-    if (host_chars >= sizeof proxy->host || (brackets && *rest++ != ']'))
+    struct gm_url_authority url;
+    if (!gm_url_authority_parse(text, true, &url))
         return false;
-    if (*rest == ':') {
-        const size_t chars = strcspn(++rest, "/");
-        (void)snprintf(digits, sizeof digits, "%.*s", (int)chars, rest);
-        if (chars >= sizeof digits || gm_text_u64("", digits, 1, UINT16_MAX, &port, NULL) != GM_OK)
-            return false;
-        rest += chars;
-    }
-    (void)snprintf(proxy->host, sizeof proxy->host, "%.*s", (int)host_chars, text + brackets);
-    (void)snprintf(proxy->port, sizeof proxy->port, "%u", (unsigned)(uint16_t)port);
+    (void)snprintf(proxy->host, sizeof proxy->host, "%s", url.host);
+    (void)snprintf(proxy->port, sizeof proxy->port, "%d", url.port != 0 ? url.port : DEFAULT_PORT);
     authority_write(proxy->name, sizeof proxy->name, proxy->host, proxy->port);
-    return host_chars_are_valid(proxy->host) && (*rest == '\0' || *rest == '/');
+    return true;
 }
 
 static enum gm_status url_parse(struct gm_proxy *proxy, const char *source, const char *url,

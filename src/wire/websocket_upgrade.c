@@ -5,6 +5,7 @@
 
 #include <sha1.h>
 
+#include "base/url.h"
 #include "wire/address.h"
 #include "wire/http_head.h"
 
