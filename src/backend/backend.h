@@ -189,15 +189,10 @@ struct gm_backend { /* static const, one per folder in src/backends */
 struct gm_dma_ops {
     void *(*bytes)(struct gm_buffer *host_buffer);
     /* Copies whole buffers of one device, at least one, to or from such bytes, where each takes
-       gm_dma_stride_bytes. It blocks, but does not wait for a run that uses other buffers. */
+       gm_plan_aligned_bytes. It blocks, but does not wait for a run that uses other buffers. */
     enum gm_status (*copy)(struct gm_buffer *const *buffers, uint32_t count, void *bytes,
                            bool to_host, struct gm_error *err);
 };
-
-static inline uint64_t gm_dma_stride_bytes(uint64_t size_bytes)
-{
-    return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
-}
 
 struct gm_device_ops { /* every function is mandatory; the registry asserts them */
     void (*close)(struct gm_device *device);

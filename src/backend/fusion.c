@@ -2,12 +2,6 @@
 
 #include "base/mem.h"
 
-static bool is_in_arena(const struct gm_plan *plan, gm_value value)
-{
-    const enum gm_place place = plan->values[value].place;
-    return place == GM_PLACE_ARENA || place == GM_PLACE_NOWHERE;
-}
-
 static uint64_t size_bytes(const struct gm_plan *plan, gm_value value)
 {
     return gm_tensor_size_bytes(&plan->program->values[value]);
@@ -16,8 +10,8 @@ static uint64_t size_bytes(const struct gm_plan *plan, gm_value value)
 bool gm_fusion_overlap(const struct gm_plan *plan, gm_value a, gm_value b)
 {
     const uint64_t x = plan->values[a].offset_bytes, y = plan->values[b].offset_bytes;
-    return is_in_arena(plan, a) && is_in_arena(plan, b) && x < y + size_bytes(plan, b) &&
-           y < x + size_bytes(plan, a);
+    return gm_plan_is_in_arena(plan, a) && gm_plan_is_in_arena(plan, b) &&
+           x < y + size_bytes(plan, b) && y < x + size_bytes(plan, a);
 }
 
 /* Whether two values are either disjoint or occupy exactly the same bytes. */
@@ -55,8 +49,8 @@ static bool is_matmul_then_add(const struct gm_plan *plan, const uint32_t *reads
         node->attrs[BATCHED] != 0 || add->op != GM_OP_ADD)
         return false;
     if ((add->inputs[0] != product && add->inputs[1] != product) || reads[product] != 1 ||
-        gm_fusion_is_observed(plan, node, 0) || !is_in_arena(plan, product) ||
-        !is_in_arena(plan, add->output_first))
+        gm_fusion_is_observed(plan, node, 0) || !gm_plan_is_in_arena(plan, product) ||
+        !gm_plan_is_in_arena(plan, add->output_first))
         return false;
     for (uint32_t i = 0; i < node->input_count; i++)
         if (gm_fusion_overlap(plan, node->inputs[i], add->output_first))
@@ -93,7 +87,8 @@ static bool can_join_group(const struct gm_plan *plan, const struct gm_node *fir
     const gm_value written = node->output_first;
     if (!is_activation(node->op) && node->op != GM_OP_ADD && node->op != GM_OP_MUL)
         return false;
-    if (!is_in_arena(plan, written) || plan->program->values[written].dtype != GM_DTYPE_F32 ||
+    if (!gm_plan_is_in_arena(plan, written) ||
+        plan->program->values[written].dtype != GM_DTYPE_F32 ||
         size_bytes(plan, written) != size_bytes(plan, first->output_first))
         return false;
     for (const struct gm_node *member = first; member < node; member++)

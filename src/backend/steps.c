@@ -27,11 +27,6 @@ static const struct gm_node *node_of(const struct adding *a)
     return &a->steps->program->nodes[a->node];
 }
 
-static uint64_t aligned(uint64_t size_bytes)
-{
-    return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
-}
-
 /* ---- appending ---- */
 
 static enum gm_status grow(void **array, uint32_t *capacity, uint32_t needed, size_t size)
@@ -159,7 +154,8 @@ static enum gm_status slices_add(struct adding *a, const struct gm_tuning *tunin
         struct gm_lowered stages[GM_SLICE_STAGES];
         gm_lower_slice(tuning, node_of(a), values, first, width, stages);
         for (int i = 0; i < GM_SLICE_STAGES; i++) {
-            scratch_reserve(a->steps, a->scratch_first + aligned(stages[i].scratch_bytes));
+            scratch_reserve(a->steps,
+                            a->scratch_first + gm_plan_aligned_bytes(stages[i].scratch_bytes));
             GM_TRY(lowered_add(a, &stages[i], false));
         }
     }
@@ -193,7 +189,7 @@ static uint64_t aside_bytes(const struct gm_steps *s, const struct gm_tuning *tu
         lower_root(s, tuning, r, &lowered);
         most = lowered.scratch_bytes > most ? lowered.scratch_bytes : most;
     }
-    return aligned(most);
+    return gm_plan_aligned_bytes(most);
 }
 
 /* Of what the operation wrote and the trace holds. Operations come in order. */
@@ -209,7 +205,7 @@ static enum gm_status roots_add(struct adding *a, const struct gm_tuning *tuning
         a->root = true;
         a->aside = stays(plan, plan->records[s->root_next].value);
         a->scratch_first = a->aside ? 0 : first;
-        scratch_reserve(s, a->scratch_first + aligned(lowered.scratch_bytes));
+        scratch_reserve(s, a->scratch_first + gm_plan_aligned_bytes(lowered.scratch_bytes));
         GM_TRY(lowered_add(a, &lowered, false));
     }
     return GM_OK;
@@ -235,11 +231,12 @@ static enum gm_status node_add(struct gm_steps *s, uint32_t index, const struct 
         gm_lower(node, values, &lowered);
     else
         gm_lower_tuned(tuning, node, values, &lowered);
-    uint64_t scratch = scratch_first + aligned(lowered.scratch_bytes);
+    uint64_t scratch = scratch_first + gm_plan_aligned_bytes(lowered.scratch_bytes);
     a.checked = gm_lower_index_check(node, values, &a.check);
     if (a.checked) {
         a.checked_at = scratch;
-        scratch += aligned(gm_tensor_size_bytes(&values[node->inputs[a.check.input]]));
+        scratch +=
+            gm_plan_aligned_bytes(gm_tensor_size_bytes(&values[node->inputs[a.check.input]]));
     }
     scratch_reserve(s, scratch);
     if (a.checked)

@@ -2,6 +2,7 @@
 #ifndef GM_BASE_MEM_H
 #define GM_BASE_MEM_H
 
+#include <assert.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -34,6 +35,23 @@ static inline uint64_t gm_u64_min(uint64_t a, uint64_t b)
 static inline uint64_t gm_u64_max(uint64_t a, uint64_t b)
 {
     return a > b ? a : b;
+}
+
+/* The caller ensures that a + b fits. */
+static inline uint64_t gm_u64_divide_up(uint64_t a, uint64_t b)
+{
+    assert(b > 0);
+    return (a + b - 1) / b;
+}
+
+static inline uint64_t gm_u64_saturating_add(uint64_t a, uint64_t b)
+{
+    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
+}
+
+static inline uint64_t gm_u64_saturating_sub(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
 }
 
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text_view.h"
 
 enum gm_status gm_names_add(struct gm_names *names, const char *name)
 {
@@ -22,15 +23,10 @@ enum gm_status gm_names_add(struct gm_names *names, const char *name)
     return GM_OK;
 }
 
-static int name_compare(const void *left, const void *right)
-{
-    return strcmp(*(char *const *)left, *(char *const *)right);
-}
-
 void gm_names_sort(struct gm_names *names, size_t first)
 {
     if (names->count > first)
-        qsort(names->names + first, names->count - first, sizeof *names->names, name_compare);
+        qsort(names->names + first, names->count - first, sizeof *names->names, gm_text_order);
 }
 
 void gm_names_fini(struct gm_names *names)

@@ -35,4 +35,16 @@ static inline void gm_buf_text_append(struct gm_buf *out, const char *text)
     gm_buf_append(out, text, strlen(text));
 }
 
+static inline bool gm_text_ends_with(const char *text, const char *end)
+{
+    size_t size = strlen(text), end_size = strlen(end);
+    return size >= end_size && strcmp(text + size - end_size, end) == 0;
+}
+
+/* Compares two pointers to strings, for qsort and bsearch. */
+static inline int gm_text_order(const void *left, const void *right)
+{
+    return strcmp(*(char *const *)left, *(char *const *)right);
+}
+
 #endif

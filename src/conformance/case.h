@@ -97,4 +97,9 @@ gm_value gm_case_build(const struct gm_case *c, struct gm_builder *builder,
 /* Type and shape of output `j`. */
 const struct gm_tensor_desc *gm_case_output_desc(const struct gm_case *c, uint32_t j);
 
+static inline double gm_case_attr_get(const struct gm_case *c, uint32_t i)
+{
+    return gm_attr_to_f32(c->attrs[i]);
+}
+
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text_view.h"
 #include "base/utf8.h"
 
 /* Control characters would let a name rewrite a terminal's line: below U+0020, U+007F, and U+0080
@@ -25,11 +26,6 @@ static bool name_good(const char *name)
     return true;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* `names` is sorted in place, so that twins are neighbours. */
 static enum gm_status check_names(const char **names, uint32_t count, const char *kind,
                                   struct gm_error *err)
@@ -40,7 +36,7 @@ static enum gm_status check_names(const char **names, uint32_t count, const char
                                 "the name of %s %" PRIu32
                                 " is not 1 to %d bytes of UTF-8 without control characters",
                                 kind, i, GM_PROGRAM_NAME_MAX);
-    qsort(names, count, sizeof(names[0]), compare_names);
+    qsort(names, count, sizeof(names[0]), gm_text_order);
     for (uint32_t i = 1; i < count; i++)
         if (strcmp(names[i - 1], names[i]) == 0)
             return gm_error_set(err, GM_INVALID, "two %ss are named %s", kind, names[i]);

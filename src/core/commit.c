@@ -46,11 +46,6 @@ struct planner {
     bool *is_carried; /* per input: of later iterations a verifier knows nothing */
 };
 
-static uint64_t sum_of(uint64_t a, uint64_t b)
-{
-    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
-}
-
 static uint64_t product_of(uint64_t a, uint64_t b)
 {
     uint64_t result;
@@ -59,18 +54,12 @@ static uint64_t product_of(uint64_t a, uint64_t b)
 
 static uint64_t weight_of(const struct reach_cost *cost)
 {
-    return sum_of(cost->bytes, cost->flops / FLOPS_PER_BYTE);
+    return gm_u64_saturating_add(cost->bytes, cost->flops / FLOPS_PER_BYTE);
 }
 
 static uint32_t slot_count(const struct gm_node *node)
 {
     return node->input_count + gm_op_find(node->op)->output_count;
-}
-
-static gm_value slot_value(const struct gm_node *node, uint32_t slot)
-{
-    return slot < node->input_count ? node->inputs[slot]
-                                    : node->output_first + (slot - node->input_count);
 }
 
 /* ---- backwards: who reads what ---- */
@@ -81,7 +70,7 @@ static void read_slots(struct planner *p, const struct gm_node *node, uint32_t o
     for (uint32_t s = 0; s < slot_count(node); s++) {
         enum gm_reach needed = gm_reach_need(p->program, node, output, reach, s).reach;
         if (needed != GM_REACH_NONE)
-            p->reads[slot_value(node, s)] |= (uint8_t)(1U << needed);
+            p->reads[gm_node_slot_value(node, s)] |= (uint8_t)(1U << needed);
     }
 }
 
@@ -173,11 +162,11 @@ static struct reach_cost inner_cost(const struct planner *p, const struct gm_nod
             continue;
         struct reach_cost cost = node->op == GM_OP_EMBEDDING && s == 0
                                      ? table_cost(p, node, reach)
-                                     : need_cost(p, slot_value(node, s), &need);
-        total.flops = sum_of(total.flops, cost.flops);
+                                     : need_cost(p, gm_node_slot_value(node, s), &need);
+        total.flops = gm_u64_saturating_add(total.flops, cost.flops);
         total.bytes = of_one && cost.bytes < total.bytes ? total.bytes
                       : of_one                           ? cost.bytes
-                                                         : sum_of(total.bytes, cost.bytes);
+                               : gm_u64_saturating_add(total.bytes, cost.bytes);
     }
     return total;
 }
@@ -326,8 +315,8 @@ enum gm_status gm_commit_estimate(const struct gm_program *program, struct gm_co
             }
             set_own_cost(&p, value);
             out->record_count++;
-            out->hashed_bytes =
-                sum_of(out->hashed_bytes, gm_reach_bytes(&program->values[value], GM_REACH_WHOLE));
+            out->hashed_bytes = gm_u64_saturating_add(
+                out->hashed_bytes, gm_reach_bytes(&program->values[value], GM_REACH_WHOLE));
         }
     }
     out->opened_bytes_mean = (uint64_t)means[0];

@@ -6,11 +6,6 @@
 #include "base/mem.h"
 #include "core/commit.h"
 
-static uint32_t output_count_of(const struct gm_node *node)
-{
-    return gm_op_find(node->op)->output_count;
-}
-
 /* Marks nodes that lead to an output; counts them and their values. */
 static void mark_needed(const struct gm_builder *builder, bool *value_needed, bool *node_needed,
                         uint32_t *node_count, uint32_t *value_count)
@@ -22,12 +17,12 @@ static void mark_needed(const struct gm_builder *builder, bool *value_needed, bo
     *value_count = builder->inputs.count;
     for (uint32_t n = builder->nodes.count; n-- > 0;) {
         const struct gm_node *node = &gm_builder_nodes(builder)[n];
-        for (uint32_t j = 0; j < output_count_of(node); j++)
+        for (uint32_t j = 0; j < gm_node_output_count(node); j++)
             node_needed[n] = node_needed[n] || value_needed[node->output_first + j];
         if (!node_needed[n])
             continue;
         *node_count += 1;
-        *value_count += output_count_of(node);
+        *value_count += gm_node_output_count(node);
         for (uint32_t i = 0; i < node->input_count; i++)
             value_needed[node->inputs[i]] = true;
     }
@@ -53,12 +48,12 @@ static void renumber(const struct gm_builder *builder, const bool *node_needed, 
         *node = gm_builder_nodes(builder)[n];
         for (uint32_t i = 0; i < node->input_count; i++)
             node->inputs[i] = number[node->inputs[i]];
-        for (uint32_t j = 0; j < output_count_of(node); j++) {
+        for (uint32_t j = 0; j < gm_node_output_count(node); j++) {
             program->values[next + j] = gm_builder_values(builder)[node->output_first + j].desc;
             number[node->output_first + j] = next + j;
         }
         node->output_first = next;
-        next += output_count_of(node);
+        next += gm_node_output_count(node);
     }
     for (uint32_t i = 0; i < builder->outputs.count; i++) {
         program->outputs[i] = ((const struct gm_output *)builder->outputs.items)[i];

@@ -30,16 +30,6 @@ static uint64_t aligned_size(const struct gm_tensor_desc *desc)
     return (gm_tensor_size_bytes(desc) + align - 1) / align * align;
 }
 
-static uint32_t output_count_of(const struct gm_node *node)
-{
-    return gm_op_find(node->op)->output_count;
-}
-
-static bool is_committed(const struct gm_node *node, uint32_t output)
-{
-    return (node->commit >> output & 1) != 0;
-}
-
 static void find_lifetimes(struct work *work, enum gm_trace trace)
 {
     const struct gm_program *program = work->program;
@@ -49,10 +39,10 @@ static void find_lifetimes(struct work *work, enum gm_trace trace)
             work->read[node->inputs[i]] = true;
             work->last[node->inputs[i]] = n;
         }
-        for (uint32_t j = 0; j < output_count_of(node); j++) {
+        for (uint32_t j = 0; j < gm_node_output_count(node); j++) {
             gm_value value = node->output_first + j;
             work->last[value] = n;
-            work->kept[value] = trace == GM_TRACE_KEPT && is_committed(node, j);
+            work->kept[value] = trace == GM_TRACE_KEPT && gm_node_commits(node, j);
         }
     }
     for (uint32_t v = 0; v < program->value_count; v++)
@@ -81,12 +71,6 @@ static void find_places(const struct work *work, struct gm_plan *plan)
         plan->values[plan->records[r].value].origin = plan->records[r].value;
 }
 
-static bool in_arena(const struct gm_plan *plan, gm_value value)
-{
-    enum gm_place place = plan->values[value].place;
-    return place == GM_PLACE_ARENA || place == GM_PLACE_NOWHERE;
-}
-
 /* The block that output j of node n may take over, NO_BLOCK if none: the operation allows it, the
    input ends here, is no second operand as well, and has the same size. */
 static uint32_t inherit(const struct work *work, const struct gm_plan *plan, uint32_t n, uint32_t j)
@@ -96,7 +80,7 @@ static uint32_t inherit(const struct work *work, const struct gm_plan *plan, uin
     if (which == 0 || which > node->input_count)
         return NO_BLOCK;
     gm_value source = node->inputs[which - 1];
-    if (!in_arena(plan, source) || work->kept[source] || work->last[source] != n)
+    if (!gm_plan_is_in_arena(plan, source) || work->kept[source] || work->last[source] != n)
         return NO_BLOCK;
     for (uint32_t i = 0; i < node->input_count; i++)
         if (i != which - 1 && node->inputs[i] == source)
@@ -113,9 +97,9 @@ static void make_blocks(struct work *work, const struct gm_plan *plan)
     const struct gm_program *program = work->program;
     for (uint32_t n = 0; n < program->node_count; n++) {
         const struct gm_node *node = &program->nodes[n];
-        for (uint32_t j = 0; j < output_count_of(node); j++) {
+        for (uint32_t j = 0; j < gm_node_output_count(node); j++) {
             gm_value value = node->output_first + j;
-            if (!in_arena(plan, value))
+            if (!gm_plan_is_in_arena(plan, value))
                 continue;
             uint32_t block = inherit(work, plan, n, j);
             if (block == NO_BLOCK) {
@@ -187,8 +171,8 @@ static enum gm_status make_records(struct gm_plan *plan)
         return GM_NO_MEMORY;
     for (uint32_t n = 0; n < program->node_count; n++) {
         const struct gm_node *node = &program->nodes[n];
-        for (uint32_t j = 0; j < output_count_of(node); j++) {
-            if (is_committed(node, j))
+        for (uint32_t j = 0; j < gm_node_output_count(node); j++) {
+            if (gm_node_commits(node, j))
                 plan->records[plan->record_count++] =
                     (struct gm_plan_record){n, j, node->output_first + j};
         }
@@ -220,7 +204,7 @@ static enum gm_status make_plan(struct work *work, struct gm_plan *plan)
     gm_mem_free(change);
     GM_TRY(pack(work, plan));
     for (uint32_t v = 0; v < program->value_count; v++)
-        if (in_arena(plan, v))
+        if (gm_plan_is_in_arena(plan, v))
             plan->values[v].offset_bytes = work->blocks[work->block_of[v]].offset_bytes;
     return GM_OK;
 }

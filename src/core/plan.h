@@ -106,4 +106,15 @@ bool gm_plan_is_table(const struct gm_program *program, uint32_t input);
 #define GM_PLAN_NO_INPUT UINT32_MAX
 enum gm_status gm_plan_overwrites(const struct gm_program *program, uint32_t *over) GM_MUST_USE;
 
+static inline uint64_t gm_plan_aligned_bytes(uint64_t size_bytes)
+{
+    return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
+}
+
+static inline bool gm_plan_is_in_arena(const struct gm_plan *plan, gm_value value)
+{
+    enum gm_place place = plan->values[value].place;
+    return place == GM_PLACE_ARENA || place == GM_PLACE_NOWHERE;
+}
+
 #endif

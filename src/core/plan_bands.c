@@ -41,11 +41,6 @@ struct banding {
     uint32_t number; /* the index of the current band */
 };
 
-static uint32_t output_count_of(const struct gm_node *node)
-{
-    return gm_op_find(node->op)->output_count;
-}
-
 static bool is_softmax(enum gm_op op)
 {
     return op == GM_OP_CROSS_ENTROPY || op == GM_OP_TOKEN_LOSSES;
@@ -301,13 +296,13 @@ static void band_node_add(struct banding *b, const struct gm_node *whole)
         node.inputs[i] = (row_sliced_input_mask(whole) >> i & 1) != 0
                              ? band_slice(b, whole->inputs[i], of_loss && i > 0)
                              : b->map[whole->inputs[i]];
-    for (uint32_t j = 0; j < output_count_of(whole); j++) {
+    for (uint32_t j = 0; j < gm_node_output_count(whole); j++) {
         const gm_value value = whole->output_first + j;
         outputs[j] = is_computed_per_row(b, value) ? band_desc(b, value, is_softmax(node.op))
                                                    : b->program->values[value];
     }
     const gm_value first = gm_derived_node_add(b->to, &node, outputs);
-    for (uint32_t j = 0; j < output_count_of(whole); j++) {
+    for (uint32_t j = 0; j < gm_node_output_count(whole); j++) {
         const gm_value value = whole->output_first + j;
         const gm_value terms[] = {node.inputs[0], node.inputs[1], first + 2, first + 3};
         b->band[value] = first + j;
@@ -384,7 +379,8 @@ static void program_write(struct banding *b)
         }
     }
     for (uint32_t n = b->first; n <= b->last; n++) {
-        for (uint32_t j = 0; is_split_into_bands(b->cuts[n]) && j < output_count_of(&nodes[n]); j++)
+        for (uint32_t j = 0; is_split_into_bands(b->cuts[n]) && j < gm_node_output_count(&nodes[n]);
+             j++)
             value_bands_join(b, &nodes[n], nodes[n].output_first + j);
     }
     for (uint32_t n = b->first; n < b->program->node_count; n++) {
@@ -397,7 +393,7 @@ static struct gm_derived *bands_write(struct banding *b)
 {
     const struct gm_node *last = &b->program->nodes[b->last];
     const size_t outputs =
-        last->output_first + output_count_of(last) - b->program->nodes[b->first].output_first;
+        last->output_first + gm_node_output_count(last) - b->program->nodes[b->first].output_first;
     b->band = gm_mem_new(b->program->value_count, sizeof *b->band);
     b->parts = gm_mem_new(outputs * b->band_count, sizeof *b->parts);
     b->to = b->band != NULL && b->parts != NULL ? gm_derived_begin(b->from, &b->map) : NULL;

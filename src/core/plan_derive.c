@@ -4,11 +4,6 @@
 
 #include "base/mem.h"
 
-static uint32_t output_count_of(const struct gm_node *node)
-{
-    return gm_op_find(node->op)->output_count;
-}
-
 static void *copy_of(const void *array, size_t count, size_t element_bytes)
 {
     void *copy = gm_mem_new(count, element_bytes);
@@ -61,7 +56,7 @@ struct gm_derived *gm_derived_from_program(const struct gm_program *program, enu
     for (uint32_t n = 0; derived != NULL && trace != GM_TRACE_NONE && n < program->node_count;
          n++) {
         const struct gm_node *node = &program->nodes[n];
-        for (uint32_t j = 0; j < output_count_of(node); j++) {
+        for (uint32_t j = 0; j < gm_node_output_count(node); j++) {
             if ((node->commit >> j & 1) != 0)
                 derived->values[node->output_first + j].origin = node->output_first + j;
         }
@@ -104,7 +99,7 @@ gm_value gm_derived_node_add(struct gm_derived *to, const struct gm_node *node,
 {
     struct gm_program *program = &to->program;
     const gm_value first = program->value_count;
-    const uint32_t end = first + output_count_of(node);
+    const uint32_t end = first + gm_node_output_count(node);
     to->node_capacity = array_reserve(to, (void **)&program->nodes, to->node_capacity,
                                       program->node_count + 1, sizeof *program->nodes);
     (void)array_reserve(to, (void **)&to->values, to->value_capacity, end, sizeof *to->values);
@@ -141,7 +136,7 @@ void gm_derived_node_copy(struct gm_derived *to, const struct gm_derived *from, 
     for (uint32_t i = 0; i < node.input_count; i++)
         node.inputs[i] = map[node.inputs[i]];
     const gm_value added = gm_derived_node_add(to, &node, &from->program.values[node.output_first]);
-    for (uint32_t j = 0; j < output_count_of(&node); j++) {
+    for (uint32_t j = 0; j < gm_node_output_count(&node); j++) {
         if (map[node.output_first + j] == GM_VALUE_NONE)
             map[node.output_first + j] = added + j;
         if (first && !to->failed)
@@ -189,7 +184,7 @@ struct gm_plan_life *gm_plan_lifetimes_new(const struct gm_program *program, uin
                 lives[node->inputs[i]].forward_last = n;
             lives[node->inputs[i]].read_count++;
         }
-        for (uint32_t j = 0; j < output_count_of(node); j++)
+        for (uint32_t j = 0; j < gm_node_output_count(node); j++)
             lives[node->output_first + j] =
                 (struct gm_plan_life){.first = n, .last = n, .forward_last = n};
     }

@@ -30,11 +30,6 @@ enum fate {
     DROPPED, /* freed before the memory peak, and recomputed if it is needed later */
 };
 
-static uint32_t output_count_of(const struct gm_node *node)
-{
-    return gm_op_find(node->op)->output_count;
-}
-
 static double size_of(const struct gm_program *program, gm_value value)
 {
     return (double)gm_tensor_size_bytes(&program->values[value]);
@@ -182,7 +177,8 @@ static void candidates_find(struct chooser *c)
                 member->chain_flops += c->members[c->lives[node->inputs[i]].first].chain_flops +
                                        residual_branch_flops(c, node, node->inputs[i]);
         }
-        for (gm_value v = node->output_first; v < node->output_first + output_count_of(node); v++) {
+        for (gm_value v = node->output_first; v < node->output_first + gm_node_output_count(node);
+             v++) {
             if (c->fates[v] != SAVED)
                 continue;
             c->saved_bytes += size_of(c->program, v);

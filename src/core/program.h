@@ -156,4 +156,28 @@ const struct gm_tensor_desc *gm_builder_desc(const struct gm_builder *builder, g
 enum gm_status gm_builder_finish(struct gm_builder *builder, struct gm_program **out,
                                  struct gm_error *err) GM_MUST_USE;
 
+static inline uint32_t gm_node_output_count(const struct gm_node *node)
+{
+    return gm_op_find(node->op)->output_count;
+}
+
+/* Returns whether the output's root is in the trace. */
+static inline bool gm_node_commits(const struct gm_node *node, uint32_t output)
+{
+    return (node->commit >> output & 1) != 0;
+}
+
+/* A node's slots are its inputs, and then its outputs. */
+static inline gm_value gm_node_slot_value(const struct gm_node *node, uint32_t slot)
+{
+    return slot < node->input_count ? node->inputs[slot]
+                                    : node->output_first + (slot - node->input_count);
+}
+
+static inline const struct gm_tensor_desc *gm_program_output_desc(const struct gm_program *program,
+                                                                  uint32_t index)
+{
+    return &program->values[program->outputs[index].value];
+}
+
 #endif

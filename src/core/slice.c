@@ -155,18 +155,11 @@ void gm_slice_encode(const struct gm_slice *slice, struct gm_buf *out)
     put_field(out, KEY_ORDER_SEED, slice->order_seed);
 }
 
-static enum gm_status read_field(struct gm_cbor_reader *reader, int64_t key, const char *field,
-                                 uint64_t max, uint64_t *out)
-{
-    GM_TRY(gm_cbor_map_key(reader, key, field));
-    return gm_cbor_read_u64_max(reader, field, max, out);
-}
-
 static enum gm_status read_desc(struct gm_cbor_reader *reader, struct gm_tensor_desc *desc)
 {
     uint64_t dtype;
     uint64_t rank;
-    GM_TRY(read_field(reader, KEY_DTYPE, "dtype", GM_DTYPE_U8, &dtype));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_DTYPE, "dtype", GM_DTYPE_U8, &dtype));
     GM_TRY(gm_cbor_map_key(reader, KEY_DIMS, "dims"));
     GM_TRY(gm_cbor_array_begin(reader, "dims", &rank));
     if (rank > GM_RANK_MAX)
@@ -182,18 +175,20 @@ enum gm_status gm_slice_decode(struct gm_cbor_reader *reader, struct gm_slice *o
 {
     uint64_t kind;
     GM_TRY(gm_cbor_map_begin(reader, "slice", NULL));
-    GM_TRY(read_field(reader, KEY_KIND, "kind", GM_SLICE_ROWS, &kind));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_KIND, "kind", GM_SLICE_ROWS, &kind));
     out->kind = (enum gm_slice_kind)kind;
     GM_TRY(gm_cbor_map_key(reader, KEY_ROOT, "root"));
     GM_TRY(gm_cbor_read_exact(reader, "root", out->root.bytes, sizeof(out->root.bytes)));
     GM_TRY(read_desc(reader, &out->desc));
-    GM_TRY(read_field(reader, KEY_SEQ, "seq", UINT64_MAX, &out->seq));
-    GM_TRY(read_field(reader, KEY_SAMPLES_FIRST, "samples_first", UINT64_MAX, &out->samples_first));
-    GM_TRY(read_field(reader, KEY_SAMPLES_TOTAL, "samples_total", UINT64_MAX, &out->samples_total));
-    GM_TRY(read_field(reader, KEY_POSITION, "position", UINT64_MAX, &out->position));
-    GM_TRY(read_field(reader, KEY_COUNT, "count", UINT64_MAX, &out->count));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_SEQ, "seq", UINT64_MAX, &out->seq));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_SAMPLES_FIRST, "samples_first", UINT64_MAX,
+                           &out->samples_first));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_SAMPLES_TOTAL, "samples_total", UINT64_MAX,
+                           &out->samples_total));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_POSITION, "position", UINT64_MAX, &out->position));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_COUNT, "count", UINT64_MAX, &out->count));
     GM_TRY(gm_cbor_map_key(reader, KEY_SHUFFLE, "shuffle"));
     GM_TRY(gm_cbor_read_bool(reader, "shuffle", &out->shuffle));
-    GM_TRY(read_field(reader, KEY_ORDER_SEED, "order_seed", UINT64_MAX, &out->order_seed));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_ORDER_SEED, "order_seed", UINT64_MAX, &out->order_seed));
     return gm_cbor_end(reader);
 }

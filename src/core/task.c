@@ -137,13 +137,6 @@ enum gm_status gm_task_encode(const struct gm_task *task, struct gm_buf *out)
     return task_encode(task, true, out);
 }
 
-static enum gm_status read_number(struct gm_cbor_reader *reader, int64_t key, const char *field,
-                                  uint64_t max, uint64_t *out)
-{
-    GM_TRY(gm_cbor_map_key(reader, key, field));
-    return gm_cbor_read_u64_max(reader, field, max, out);
-}
-
 static enum gm_status read_head(struct gm_cbor_reader *reader, struct gm_task *task,
                                 struct gm_error *err)
 {
@@ -151,7 +144,7 @@ static enum gm_status read_head(struct gm_cbor_reader *reader, struct gm_task *t
     uint64_t step;
     uint64_t iterations;
     char profile[32];
-    GM_TRY(read_number(reader, KEY_VERSION, "version", UINT64_MAX, &version));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_VERSION, "version", UINT64_MAX, &version));
     if (version != GM_TASK_FORMAT)
         return gm_error_set(err, GM_UNSUPPORTED, "format version %" PRIu64 ", expected %d", version,
                             GM_TASK_FORMAT);
@@ -161,9 +154,9 @@ static enum gm_status read_head(struct gm_cbor_reader *reader, struct gm_task *t
         return gm_error_set(err, GM_UNSUPPORTED, "unknown profile, expected " GM_PROFILE_NAMES);
     GM_TRY(gm_cbor_map_key(reader, KEY_PROGRAM, "program"));
     GM_TRY(gm_cbor_read_exact(reader, "program", task->program.bytes, sizeof(task->program.bytes)));
-    GM_TRY(read_number(reader, KEY_SEED, "seed", UINT64_MAX, &task->seed));
-    GM_TRY(read_number(reader, KEY_STEP, "step", UINT32_MAX, &step));
-    GM_TRY(read_number(reader, KEY_ITERATIONS, "iterations", UINT32_MAX, &iterations));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_SEED, "seed", UINT64_MAX, &task->seed));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_STEP, "step", UINT32_MAX, &step));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_ITERATIONS, "iterations", UINT32_MAX, &iterations));
     task->step = (uint32_t)step;
     task->iterations = (uint32_t)iterations;
     return GM_OK;
@@ -207,7 +200,7 @@ static enum gm_status read_clip(struct gm_cbor_reader *reader, struct gm_task *t
     uint64_t value;
     if (task->profile != GM_PROFILE_PRIVATE)
         return GM_OK;
-    GM_TRY(read_number(reader, KEY_CLIP, "clip", UINT32_MAX, &value));
+    GM_TRY(gm_cbor_map_u64(reader, KEY_CLIP, "clip", UINT32_MAX, &value));
     const uint32_t bits = (uint32_t)value;
     memcpy(&task->clip, &bits, sizeof bits);
     return isfinite(task->clip) && task->clip > 0

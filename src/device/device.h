@@ -2,6 +2,8 @@
 #ifndef GM_DEVICE_DEVICE_H
 #define GM_DEVICE_DEVICE_H
 
+#include <string.h>
+
 #include "backend/registry.h"
 #include "backend/select.h"
 #include "call/context.h"
@@ -123,5 +125,10 @@ void gm_devices_close(struct gm_devices *devices);
 
 /* Returns GM_UNAVAILABLE, with the reason why this machine shows no GPU. */
 enum gm_status gm_device_no_gpu_error(struct gm_error *err);
+
+static inline bool gm_device_is_cuda(const struct gm_device_info *info)
+{
+    return strcmp(info->backend, "cuda") == 0;
+}
 
 #endif

@@ -21,15 +21,11 @@ static bool device_options_are_default(const struct gm_args *args)
     return true;
 }
 
-static bool is_cuda(const struct gm_device_info *info)
-{
-    return strcmp(info->backend, "cuda") == 0;
-}
-
 /* A CUDA device always ranks first, because only that backend uses tensor cores. */
 static bool is_faster(const struct gm_device_info *a, const struct gm_device_info *b)
 {
-    return is_cuda(a) != is_cuda(b) ? is_cuda(a) : a->speed_rank > b->speed_rank;
+    return gm_device_is_cuda(a) != gm_device_is_cuda(b) ? gm_device_is_cuda(a)
+                                                        : a->speed_rank > b->speed_rank;
 }
 
 /* Lists the GPUs with the fastest first, and says why one that no backend offers is missing. */

@@ -7,6 +7,7 @@
 #include "backends/cpu/memory.h"
 #include "base/mem.h"
 #include "base/os/gpu_counters.h"
+#include "device/device.h"
 #include "hw/memory.h"
 
 /* RAM that is set aside for the process beyond its tensors. A worker that planned for 8.74 GB
@@ -15,22 +16,12 @@
 #define DRIVER_BYTES  (UINT64_C(256) << 20)
 #define CONTEXT_BYTES (UINT64_C(384) << 20)
 
-static bool is_cuda(const struct gm_device_info *device)
-{
-    return strcmp(device->backend, "cuda") == 0;
-}
-
-static uint64_t saturating_subtract(uint64_t bytes, uint64_t taken_bytes)
-{
-    return bytes > taken_bytes ? bytes - taken_bytes : 0;
-}
-
 /* Under OpenCL, a dedicated GPU that cannot use pinned memory is not marked `discrete`, so it is
    recognized by its nonzero speed rank. */
 bool gm_room_device_uses_ram(const struct gm_device_info *device)
 {
     return gm_device_is_processor(device) ||
-           (!device->discrete && (is_cuda(device) || device->speed_rank == 0));
+           (!device->discrete && (gm_device_is_cuda(device) || device->speed_rank == 0));
 }
 
 uint64_t gm_room_ram_usable_bytes(uint64_t ram_bytes, uint32_t gpu_count)
@@ -56,7 +47,7 @@ static uint64_t device_ram_share_bytes(const struct gm_device_info *const *devic
     /* Without a discrete GPU, --host-memory is the same RAM again, and must not take all of it. */
     if (!pins)
         pinned_bytes = gm_u64_min(pinned_bytes, usable_bytes / 2);
-    return saturating_subtract(usable_bytes, pinned_bytes) / gm_u64_max(sharer_count, 1);
+    return gm_u64_saturating_sub(usable_bytes, pinned_bytes) / gm_u64_max(sharer_count, 1);
 }
 
 /* Returns whether the device is limited to its share of the available RAM. An integrated CUDA
@@ -66,16 +57,16 @@ static bool is_limited_to_ram_share(const struct gm_device_info *device,
 {
     if (!gm_room_device_uses_ram(device))
         return false;
-    return is_cuda(device) || (limits->all.memory_bytes_max == 0 &&
-                               (limits->offered || !gm_device_is_processor(device)));
+    return gm_device_is_cuda(device) || (limits->all.memory_bytes_max == 0 &&
+                                         (limits->offered || !gm_device_is_processor(device)));
 }
 
 /* Returns the GPU memory that is usable without paging. Windows silently begins to page before a
    GPU is full, so a sixteenth of it stays free beside the driver's context, even with --memory. */
 static uint64_t unpaged_bytes(const struct gm_device_info *device, uint64_t free_bytes)
 {
-    return saturating_subtract(gm_u64_min(free_bytes, device->memory_bytes),
-                               CONTEXT_BYTES + device->memory_bytes / 16);
+    return gm_u64_saturating_sub(gm_u64_min(free_bytes, device->memory_bytes),
+                                 CONTEXT_BYTES + device->memory_bytes / 16);
 }
 
 bool gm_room_share_compute(const struct gm_device_info *const *devices, uint32_t count,
@@ -92,11 +83,11 @@ bool gm_room_share_compute(const struct gm_device_info *const *devices, uint32_t
     const uint64_t given_bytes = out->memory_bytes_max;
     if (is_limited_to_ram_share(device, limits)) {
         const uint64_t part_bytes = device_ram_share_bytes(
-            devices, count, saturating_subtract(is_free.ram_bytes, reserve_bytes),
+            devices, count, gm_u64_saturating_sub(is_free.ram_bytes, reserve_bytes),
             all.host_memory_bytes);
         /* The firmware may have set aside more for an integrated GPU than the system has left. */
         const uint64_t own_bytes =
-            saturating_subtract(gm_device_usable_bytes(is_free.own_bytes), reserve_bytes);
+            gm_u64_saturating_sub(gm_device_usable_bytes(is_free.own_bytes), reserve_bytes);
         out->memory_bytes_max = gm_u64_min(given_bytes != 0 ? given_bytes : device->memory_bytes,
                                            gm_u64_max(part_bytes, own_bytes));
     } else if (is_free.paged && !gm_room_device_uses_ram(device)) {
@@ -108,7 +99,7 @@ bool gm_room_share_compute(const struct gm_device_info *const *devices, uint32_t
             gm_u64_max(is_free.own_bytes, gm_room_device_uses_ram(device) ? is_free.ram_bytes : 0);
         out->memory_bytes_max =
             gm_device_leave_free(devices, count, index, given_bytes, free_bytes, reserve_bytes);
-    } else if (given_bytes == 0 && !gm_room_device_uses_ram(device) && !is_cuda(device)) {
+    } else if (given_bytes == 0 && !gm_room_device_uses_ram(device) && !gm_device_is_cuda(device)) {
         out->memory_bytes_max =
             gm_device_usable_bytes(gm_u64_min(is_free.own_bytes, device->memory_bytes));
     } else {
@@ -132,12 +123,12 @@ uint64_t gm_room_dedicated_free_bytes(const struct gm_device_info *device,
 {
     struct gm_device_info asked = *device;
     struct gm_device *opened;
-    if (gm_device_is_processor(device) || (is_cuda(device) && !device->discrete))
+    if (gm_device_is_processor(device) || (gm_device_is_cuda(device) && !device->discrete))
         return 0;
     /* Only a CUDA context can tell how much memory is left once it exists, and it needs no NVML. It
        is not asked where GPU memory is paged, since it may count other programs' memory as free
        there. */
-    if (is_cuda(device) && limits->reserve_bytes != 0 && !gm_gpu_memory_is_paged() &&
+    if (gm_device_is_cuda(device) && limits->reserve_bytes != 0 && !gm_gpu_memory_is_paged() &&
         gm_device_open_untested(device, &(struct gm_device_options){0}, &opened, NULL) == GM_OK) {
         opened->ops->info(opened, &asked);
         opened->ops->close(opened);

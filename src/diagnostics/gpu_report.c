@@ -8,15 +8,11 @@
 #include "base/file.h"
 #include "base/os/clock.h"
 #include "base/os/machine.h"
+#include "buyer/job_json.h"
 #include "call/version.h"
 #include "diagnostics/gpu_report_state.h"
 
 enum { FORMAT = 1, CASES_PERCENT = 80 /* The rest of a device's time is for benchmarks. */ };
-
-static json_t *text_json(const char *text)
-{
-    return gm_json_text(text, strlen(text));
-}
 
 static enum gm_status file_write(const struct gm_gpu_report *report, struct gm_error *err)
 {
@@ -37,7 +33,7 @@ enum gm_status gm_gpu_report_stage_begin(struct gm_gpu_report *report, const cha
         return gm_error_set(err, GM_CANCELLED, "stopped");
     (void)snprintf(line, sizeof line, "%s: %s", report->label, stage);
     report->options->notes.tell(report->options->notes.ctx, line);
-    (void)json_object_set_new(report->root, "unfinished", text_json(line));
+    (void)json_object_set_new(report->root, "unfinished", gm_text_json(line));
     return file_write(report, err);
 }
 
@@ -51,7 +47,7 @@ void gm_gpu_report_fail(struct gm_gpu_report *report, const char *format, ...)
     (void)vsnprintf(line + at, sizeof line - at, format, arguments);
     va_end(arguments);
     report->options->notes.tell(report->options->notes.ctx, line);
-    (void)json_array_append_new(report->failures, text_json(line + strlen("FAILED: ")));
+    (void)json_array_append_new(report->failures, gm_text_json(line + strlen("FAILED: ")));
 }
 
 /* ---- one device ---- */
@@ -78,7 +74,7 @@ static enum gm_status open_device_test(struct gm_gpu_report *report, struct gm_d
         gm_gpu_report_fail(report, "%s", device->reason);
     (void)json_object_update_new(
         report->entry,
-        json_pack("{s:o, s:s?, s:s?}", "notes", text_json(device->reason), "tensor_cores",
+        json_pack("{s:o, s:s?, s:s?}", "notes", gm_text_json(device->reason), "tensor_cores",
                   gm_profile_is_tensor(device->cores) ? gm_profile_name(device->cores) : NULL,
                   "compiler", device->compiler));
     disabled_features_enable(device);
@@ -96,7 +92,7 @@ static enum gm_status device_report(struct gm_gpu_report *report, bool *opened,
     gm_device_label(report->label, report->options->list, info);
     report->entry =
         json_pack("{s:s, s:o, s:o, s:I, s:i}", "device", report->label, "name",
-                  text_json(info->name), "driver", text_json(info->driver), "memory_bytes",
+                  gm_text_json(info->name), "driver", gm_text_json(info->driver), "memory_bytes",
                   (json_int_t)info->memory_bytes, "compute_units", (int)info->thread_count);
     if (json_array_append_new(json_object_get(report->root, "devices"), report->entry) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the report");
@@ -173,8 +169,8 @@ static json_t *root_new(const struct gm_gpu_report_options *options)
                    system.architecture);
     return json_pack("{s:i, s:b, s:[], s:s, s:s, s:o, s:o, s:I, s:s?, s:[]}", "gradmill_report",
                      FORMAT, "passed", 0, "failures", "version", GM_VERSION, "compiler",
-                     __VERSION__, "system", text_json(text), "backends_without_devices",
-                     text_json(options->probe_notes), "seed", (json_int_t)options->suite.seed,
+                     __VERSION__, "system", gm_text_json(text), "backends_without_devices",
+                     gm_text_json(options->probe_notes), "seed", (json_int_t)options->suite.seed,
                      "only", options->suite.only, "devices");
 }
 

@@ -215,7 +215,7 @@ static enum gm_status output_change(struct gm_run *run, struct gm_task_result *o
 {
     const struct gm_device_ops *ops = run->executor->device->ops;
     struct gm_tile_layout layout;
-    GM_TRY(gm_executor_layout(&out->outputs[index].desc, &layout, err));
+    GM_TRY(gm_tensor_layout(&out->outputs[index].desc, &layout, err));
     float *data = gm_mem_new(layout.data_bytes, 1);
     if (data == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "fault injection: not enough memory");

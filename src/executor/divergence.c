@@ -38,7 +38,7 @@ static enum gm_status take(void *ctx, const struct gm_tap_piece *piece, struct g
     uint32_t output;
     if (search->result->has_place)
         return GM_OK;
-    GM_TRY(gm_executor_layout(&program->values[piece->value], &layout, err));
+    GM_TRY(gm_tensor_layout(&program->values[piece->value], &layout, err));
     for (size_t at = 0; at < piece->bytes.size_bytes; at += sizeof(float)) {
         if ((gm_load_u32(piece->bytes.data + at) & 0x7f800000u) != 0x7f800000u)
             continue;

@@ -168,7 +168,7 @@ static enum gm_status output_hash(const struct gm_run *run, uint32_t index, stru
 {
     const struct gm_device_ops *ops = run->executor->device->ops;
     struct gm_tile_layout layout;
-    GM_TRY(gm_executor_layout(output_desc(run, index), &layout, err));
+    GM_TRY(gm_tensor_layout(output_desc(run, index), &layout, err));
     const void *host = ops->host(run->outputs[index]);
     if (host != NULL) {
         *root = gm_tensor_root(&layout, host);
@@ -458,11 +458,6 @@ static void run_keep(struct gm_run *run, const struct gm_task_result *out)
     *run = (struct gm_run){0};
 }
 
-static int root_compare(const void *a, const void *b)
-{
-    return gm_hash_compare(a, b);
-}
-
 /* What stays on the device beside the task, such as an optimizer's state or other shards' results.
  */
 static enum gm_status others_measure(const struct gm_tensor_cache *cache,
@@ -477,12 +472,12 @@ static enum gm_status others_measure(const struct gm_tensor_cache *cache,
         if (task->inputs[i].kind == GM_TASK_INPUT_TENSOR)
             inputs[count++] = task->inputs[i].root;
     }
-    qsort(inputs, count, sizeof *inputs, root_compare);
+    qsort(inputs, count, sizeof *inputs, gm_hash_order);
     *size_bytes = 0;
     for (size_t i = 0; i < cache->count; i++) {
         const struct gm_cached_tensor *place = &cache->places[i];
         if (place->state == GM_CACHED_TENSOR && place->holds > 0 && !place->buffer->host &&
-            bsearch(&place->root, inputs, count, sizeof *inputs, root_compare) == NULL)
+            bsearch(&place->root, inputs, count, sizeof *inputs, gm_hash_order) == NULL)
             *size_bytes += place->buffer->size_bytes;
     }
     gm_mem_free(inputs);

@@ -43,8 +43,6 @@ struct gm_executor {
     struct gm_tensor_desc copy_desc;
 };
 
-enum gm_status gm_executor_layout(const struct gm_tensor_desc *desc, struct gm_tile_layout *layout,
-                                  struct gm_error *err) GM_MUST_USE;
 /* Of the tensor that was being uploaded. */
 void gm_executor_copy_drop(struct gm_executor *executor);
 /* gm_executor_load of what a program reads, which may be frozen. What is not kept yet goes into

@@ -44,7 +44,7 @@ static enum gm_status buffers_copy(const struct gm_tensor_block *block,
         const uint64_t size_bytes = buffers[i]->size_bytes;
         GM_TRY(to_block ? ops->read(buffers[i], 0, at, size_bytes, err)
                         : ops->write(buffers[i], 0, at, size_bytes, err));
-        at += gm_dma_stride_bytes(size_bytes);
+        at += gm_plan_aligned_bytes(size_bytes);
     }
     return GM_OK;
 }
@@ -67,7 +67,7 @@ enum gm_status gm_tensor_block_pack(struct gm_tensor_block *block, struct gm_exe
             return gm_error_set(err, GM_NOT_FOUND, "the tensor is not kept on the device");
         }
         buffers[i] = place->buffer;
-        size_bytes += gm_dma_stride_bytes(buffers[i]->size_bytes);
+        size_bytes += gm_plan_aligned_bytes(buffers[i]->size_bytes);
     }
     enum gm_status status = block_reserve(block, from->device, size_bytes, pins, err);
     if (status == GM_OK)

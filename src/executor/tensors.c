@@ -3,12 +3,6 @@
 #include "executor/state.h"
 #include "trust/merkle/root.h"
 
-enum gm_status gm_executor_layout(const struct gm_tensor_desc *desc, struct gm_tile_layout *layout,
-                                  struct gm_error *err)
-{
-    return gm_tensor_layout(desc, layout, err);
-}
-
 enum gm_status gm_executor_move(struct gm_executor *executor, const struct gm_hash *root,
                                 const struct gm_program *program, uint32_t input, bool host,
                                 struct gm_error *err)
@@ -130,7 +124,7 @@ enum gm_status gm_executor_put(struct gm_executor *executor, const struct gm_ten
                                struct gm_hash *root, struct gm_error *err)
 {
     struct gm_tile_layout layout;
-    GM_TRY(gm_executor_layout(&tensor->desc, &layout, err));
+    GM_TRY(gm_tensor_layout(&tensor->desc, &layout, err));
     *root = gm_tensor_root(&layout, tensor->data);
     GM_TRY(gm_executor_adopt(executor, root, &tensor->desc, tensor->data, err));
     gm_executor_release(executor, root, &tensor->desc);
@@ -181,7 +175,7 @@ enum gm_status gm_executor_read_blob(struct gm_executor *executor, const struct 
     struct gm_tile_layout layout;
     if (entry == NULL)
         return gm_error_set(err, GM_NOT_FOUND, "the tensor is not kept on the device");
-    GM_TRY(gm_executor_layout(&entry->desc, &layout, err));
+    GM_TRY(gm_tensor_layout(&entry->desc, &layout, err));
     if (offset_bytes > layout.blob_bytes || size_bytes > layout.blob_bytes - offset_bytes)
         return gm_error_set(err, GM_INVALID, "a range beyond the tensor's end");
     const void *host = executor->device->ops->host(entry->buffer);
@@ -232,7 +226,7 @@ enum gm_status gm_executor_read_part(struct gm_executor *executor, const struct 
     struct gm_tile_layout layout;
     if (entry == NULL)
         return gm_error_set(err, GM_NOT_FOUND, "the tensor is not kept on the device");
-    GM_TRY(gm_executor_layout(&entry->desc, &layout, err));
+    GM_TRY(gm_tensor_layout(&entry->desc, &layout, err));
     if (!layout.tiled || size_bytes == 0 || executor->device->ops->host(entry->buffer) != NULL ||
         offset_bytes > layout.blob_bytes || size_bytes > layout.blob_bytes - offset_bytes)
         return gm_executor_read_blob(executor, root, offset_bytes, out, size_bytes, err);

@@ -80,14 +80,6 @@ enum gm_status gm_curl_certificate_error_explain(const char *why, struct gm_erro
                                      : "SSL_CERT_FILE, REQUESTS_CA_BUNDLE or CURL_CA_BUNDLE");
 }
 
-static size_t response_chunk_append(char *data, size_t one, size_t length, void *ctx)
-{
-    struct gm_buf *answer = ctx;
-    (void)one;
-    gm_buf_append(answer, data, length);
-    return answer->status == GM_OK ? length : 0;
-}
-
 static enum gm_status request_perform(const struct gm_curl *curl, void *handle, const char *url,
                                       struct gm_buf *answer, struct gm_error *err)
 {
@@ -121,7 +113,7 @@ enum gm_status gm_curl_post(const char *url, struct gm_bytes json, struct gm_buf
         (void)curl.curl_easy_setopt(handle, GM_CURL_LOW_SPEED_TIME, (long)SILENCE_S);
         (void)curl.curl_easy_setopt(handle, GM_CURL_POSTFIELDS, (const char *)json.data);
         (void)curl.curl_easy_setopt(handle, GM_CURL_POSTFIELDSIZE, (long)json.size_bytes);
-        (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, response_chunk_append);
+        (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, gm_curl_chunk_append);
         (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEDATA, answer);
         status = request_perform(&curl, handle, url, answer, err);
     }
@@ -129,4 +121,12 @@ enum gm_status gm_curl_post(const char *url, struct gm_bytes json, struct gm_buf
     if (handle != NULL)
         curl.curl_easy_cleanup(handle);
     return status;
+}
+
+size_t gm_curl_chunk_append(char *data, size_t one, size_t length, void *ctx)
+{
+    struct gm_buf *answer = ctx;
+    (void)one;
+    gm_buf_append(answer, data, length);
+    return answer->status == GM_OK ? length : 0;
 }

@@ -110,4 +110,7 @@ enum gm_status gm_curl_certificate_error_explain(const char *why, struct gm_erro
 enum gm_status gm_curl_post(const char *url, struct gm_bytes json, struct gm_buf *answer,
                             struct gm_error *err) GM_MUST_USE;
 
+/* This is libcurl's write callback for a `ctx` that is a gm_buf. */
+size_t gm_curl_chunk_append(char *data, size_t one, size_t length, void *ctx);
+
 #endif

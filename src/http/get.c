@@ -11,14 +11,6 @@ bool gm_http_is_url(const char *text)
     return strncasecmp(text, "http://", 7) == 0 || strncasecmp(text, "https://", 8) == 0;
 }
 
-static size_t body_chunk_append(char *data, size_t one, size_t length, void *ctx)
-{
-    struct gm_buf *body = ctx;
-    (void)one;
-    gm_buf_append(body, data, length);
-    return body->status == GM_OK ? length : 0;
-}
-
 /* Turns a finished request into a status. The HTTP code is checked before the size limit, since an
    error page may be longer than the expected file. */
 static enum gm_status response_check(const struct gm_curl *curl, void *handle, int code,
@@ -58,7 +50,7 @@ enum gm_status gm_http_get(const char *url, struct gm_buf *out, struct gm_error 
     (void)curl.curl_easy_setopt(handle, GM_CURL_CONNECTTIMEOUT, (long)CONNECT_S);
     (void)curl.curl_easy_setopt(handle, GM_CURL_LOW_SPEED_LIMIT, (long)SLOW_BYTES_PER_S);
     (void)curl.curl_easy_setopt(handle, GM_CURL_LOW_SPEED_TIME, (long)SLOW_S);
-    (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, body_chunk_append);
+    (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, gm_curl_chunk_append);
     (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEDATA, out);
     const int code = curl.curl_easy_perform(handle);
     const enum gm_status status = response_check(&curl, handle, code, url, out->status, err);

@@ -9,6 +9,7 @@
 #include "base/os/clock.h"
 #include "base/os/link.h"
 #include "base/text.h"
+#include "base/text_view.h"
 
 /* A desktop has too many descriptors to search them all every second. So only young processes are
    searched every time, and the others take turns. */
@@ -20,11 +21,6 @@ struct search {
     uint64_t now_ns;
 };
 
-static bool starts_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
-
 /* Returns whether a GPU engine is left out of the load: the video engines, which a film uses but
    the worker does not, and AMD's copy engine. */
 static bool is_video_or_copy_engine(const char *engine)
@@ -32,7 +28,7 @@ static bool is_video_or_copy_engine(const char *engine)
     static const char *const starts[] = {"dec",   "enc", "jpeg", "vpe",
                                          "video", "vcs", "vecs", "dma"};
     for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
-        if (starts_with(engine, starts[i]))
+        if (gm_text_starts_with(engine, starts[i]))
             return true;
     }
     return false;
@@ -47,14 +43,15 @@ static bool fdinfo_line_parse(char *line, struct gm_fdinfo_client *client, uint6
         return false;
     const uint64_t value = strtoull(line, &unit, 10);
     const uint64_t bytes = value << (strstr(unit, "MiB") ? 20 : strstr(unit, "KiB") ? 10 : 0);
-    if (starts_with(key, "drm-resident-vram") || starts_with(key, "drm-resident-local"))
+    if (gm_text_starts_with(key, "drm-resident-vram") ||
+        gm_text_starts_with(key, "drm-resident-local"))
         client->memory_bytes += bytes;
     else if (strcmp(key, "drm-memory-vram") == 0)
         *legacy_bytes = bytes;
-    else if (starts_with(key, "drm-total-cycles-"))
+    else if (gm_text_starts_with(key, "drm-total-cycles-"))
         client->clock = value;
-    else if ((starts_with(key, "drm-engine-") || starts_with(key, "drm-cycles-")) &&
-             !starts_with(key, "drm-engine-capacity-") &&
+    else if ((gm_text_starts_with(key, "drm-engine-") || gm_text_starts_with(key, "drm-cycles-")) &&
+             !gm_text_starts_with(key, "drm-engine-capacity-") &&
              !is_video_or_copy_engine(key + strlen("drm-engine-")))
         client->busy += value;
     if (strcmp(key, "drm-client-id") != 0)
@@ -70,7 +67,7 @@ static bool client_read(const struct search *search, uint32_t pid, uint32_t fd,
 {
     char path[PATH_SIZE], target[GM_SENSORS_TEXT_SIZE];
     (void)snprintf(path, sizeof path, "%s/%u/fd/%u", search->proc, pid, fd);
-    if (!gm_link_read(path, target, sizeof target) || !starts_with(target, "/dev/dri/"))
+    if (!gm_link_read(path, target, sizeof target) || !gm_text_starts_with(target, "/dev/dri/"))
         return false;
     (void)snprintf(path, sizeof path, "%s/drm/%s", search->folder, gm_path_name(target));
     if (!gm_path_exists(path))

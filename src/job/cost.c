@@ -2,25 +2,21 @@
 
 #include <math.h>
 
+#include "base/mem.h"
 #include "job/diloco.h"
 #include "job/evaluation.h"
 #include "job/feed.h"
-
-static uint64_t saturating_add(uint64_t a, uint64_t b)
-{
-    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
-}
 
 uint64_t gm_cost_trusted_flops(const struct gm_program *program)
 {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < program->input_count; i++) {
         if (program->inputs[i].source == GM_SOURCE_TENSOR)
-            bytes = saturating_add(bytes, gm_tensor_size_bytes(&program->inputs[i].desc));
+            bytes = gm_u64_saturating_add(bytes, gm_tensor_size_bytes(&program->inputs[i].desc));
     }
     for (uint32_t i = 0; i < program->output_count; i++)
-        bytes = saturating_add(bytes,
-                               gm_tensor_size_bytes(&program->values[program->outputs[i].value]));
+        bytes = gm_u64_saturating_add(
+            bytes, gm_tensor_size_bytes(&program->values[program->outputs[i].value]));
     const uint64_t moved =
         bytes > UINT64_MAX / GM_COST_FLOPS_A_BYTE ? UINT64_MAX : bytes * GM_COST_FLOPS_A_BYTE;
     const uint64_t flops = gm_program_flops(program);

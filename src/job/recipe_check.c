@@ -215,11 +215,6 @@ static const struct gm_tensor_desc *tensor_input(const struct gm_program *progra
     return NULL;
 }
 
-static const struct gm_tensor_desc *output_desc(const struct gm_program *program, uint32_t index)
-{
-    return &program->values[program->outputs[index].value];
-}
-
 static enum gm_status desc_check(const struct gm_tensor_desc *have,
                                  const struct gm_tensor_desc *want, const char *program,
                                  uint32_t index, struct gm_error *err)
@@ -246,10 +241,10 @@ static enum gm_status state_check(const struct gm_recipe *recipe,
     const struct gm_program *update = programs->update;
     for (uint32_t i = 0; i < recipe->state_count; i++) {
         const struct gm_tensor_desc *want = tensor_input(update, i);
-        GM_TRY(desc_check(output_desc(update, i), want, "update", i, err));
+        GM_TRY(desc_check(gm_program_output_desc(update, i), want, "update", i, err));
         if (i >= recipe->given_count)
-            GM_TRY(desc_check(output_desc(programs->init, i - recipe->given_count), want, "init", i,
-                              err));
+            GM_TRY(desc_check(gm_program_output_desc(programs->init, i - recipe->given_count), want,
+                              "init", i, err));
         if (i < recipe->param_count)
             GM_TRY(desc_check(tensor_input(programs->gradient, i), want, "gradient", i, err));
         if (i < recipe->param_count && programs->evaluate != NULL)
@@ -290,7 +285,8 @@ static enum gm_status operands_check(const struct gm_recipe_programs *programs,
     const uint32_t outputs = programs->gradient->output_count;
     for (uint32_t i = 0; i < count * outputs; i++)
         GM_TRY(desc_check(tensor_input(program, first + i),
-                          output_desc(programs->gradient, i % outputs), name, first + i, err));
+                          gm_program_output_desc(programs->gradient, i % outputs), name, first + i,
+                          err));
     return GM_OK;
 }
 
@@ -307,8 +303,8 @@ static enum gm_status gradients_check(const struct gm_recipe *recipe,
             continue;
         GM_TRY(operands_check(programs, reduce, "reduce", 0, k, err));
         for (uint32_t j = 0; j < reduce->output_count; j++)
-            GM_TRY(desc_check(output_desc(reduce, j), output_desc(programs->gradient, j), "reduce",
-                              j, err));
+            GM_TRY(desc_check(gm_program_output_desc(reduce, j),
+                              gm_program_output_desc(programs->gradient, j), "reduce", j, err));
     }
     return GM_OK;
 }
@@ -383,8 +379,8 @@ static enum gm_status rollout_check(const struct gm_recipe *recipe,
     GM_TRY(counts_check(rollout, "rollout", tensors, 1, GM_ROLLOUT_OUTPUTS, err));
     GM_TRY(desc_check(&rollout->inputs[0].desc, &words, "rollout", 0, err));
     for (uint32_t j = 0; j < GM_ROLLOUT_OUTPUTS; j++)
-        GM_TRY(desc_check(output_desc(rollout, j), j == GM_ROLLOUT_CHOSEN ? &words : &reals,
-                          "rollout", j, err));
+        GM_TRY(desc_check(gm_program_output_desc(rollout, j),
+                          j == GM_ROLLOUT_CHOSEN ? &words : &reals, "rollout", j, err));
     return GM_OK;
 }
 
@@ -422,8 +418,8 @@ static enum gm_status feed_check(const struct gm_program *program, const char *n
                                  struct gm_error *err)
 {
     for (uint32_t i = 0; i < count; i++)
-        GM_TRY(desc_check(tensor_input(program, first + i), output_desc(source, from + i), name,
-                          first + i, err));
+        GM_TRY(desc_check(tensor_input(program, first + i),
+                          gm_program_output_desc(source, from + i), name, first + i, err));
     return GM_OK;
 }
 

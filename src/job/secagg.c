@@ -17,11 +17,6 @@ static struct gm_tensor_desc unmask_shares_desc(uint32_t sites)
     return gm_tensor_desc_make(GM_DTYPE_F32, 2, dims);
 }
 
-static const struct gm_tensor_desc *output_desc(const struct gm_program *program, uint32_t index)
-{
-    return &program->values[program->outputs[index].value];
-}
-
 static gm_value zeros_node_add(struct gm_builder *builder, const struct gm_tensor_desc *desc)
 {
     const uint64_t zero = gm_attr_from_f32(0);
@@ -58,7 +53,8 @@ static void inputs_make(struct gm_builder *builder, const struct gm_program *gra
         site_input_add(builder, i, "shares", &shares);
         for (uint32_t j = GM_OUTPUT_COUNT; j < gradient->output_count && part == GM_SECAGG_TAKE;
              j++)
-            site_input_add(builder, i, gradient->outputs[j].name, output_desc(gradient, j));
+            site_input_add(builder, i, gradient->outputs[j].name,
+                           gm_program_output_desc(gradient, j));
     }
     for (uint32_t i = 0; i < sites && part == GM_SECAGG_TAKE; i++)
         site_input_add(builder, i, "help", &help);
@@ -92,7 +88,7 @@ static void outputs_make(struct gm_builder *builder, const struct gm_program *gr
     gm_builder_output(builder, "count", loss == GM_VALUE_NONE ? loss : loss + 1);
     for (uint32_t i = GM_OUTPUT_GRADIENTS; i < gradient->output_count; i++)
         gm_builder_output(builder, gradient->outputs[i].name,
-                          zeros_node_add(builder, output_desc(gradient, i)));
+                          zeros_node_add(builder, gm_program_output_desc(gradient, i)));
 }
 
 enum gm_status gm_secagg_program(const struct gm_program *gradient,

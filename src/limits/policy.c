@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "base/text_view.h"
 #include "core/profile.h"
 
 enum { WORD_SIZE = GM_POLICY_COMMAND_SIZE };
@@ -61,18 +62,13 @@ static enum gm_status bound_read(const char *word, bool price, uint64_t *min, ui
                         : gm_error_set(err, GM_INVALID, "\"%s\" contradicts the other bound", word);
 }
 
-static bool begins_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
-
 /* Sets a condition's value. All conditions of a line must hold, so of two values for the same
    condition one must be a prefix of the other, and the longer is kept. */
 static enum gm_status value_set(const char *value, char *out, size_t size, struct gm_error *err)
 {
-    if (begins_with(value, out))
+    if (gm_text_starts_with(value, out))
         (void)snprintf(out, size, "%s", value);
-    else if (!begins_with(out, value))
+    else if (!gm_text_starts_with(out, value))
         return gm_error_set(err, GM_INVALID,
                             "no job has both %s and %s: give each a line of its own", out, value);
     return GM_OK;
@@ -130,15 +126,15 @@ static enum gm_status profile_read(const char *text, struct gm_policy_line *line
 static enum gm_status condition_read(const char *word, gm_policy_key_load *key_load,
                                      struct gm_policy_line *line, struct gm_error *err)
 {
-    if (begins_with(word, "price"))
+    if (gm_text_starts_with(word, "price"))
         return bound_read(word, true, &line->price_min, &line->price_max, err);
-    if (begins_with(word, "minutes"))
+    if (gm_text_starts_with(word, "minutes"))
         return bound_read(word, false, &line->minutes_min, &line->minutes_max, err);
-    if (begins_with(word, "profile="))
+    if (gm_text_starts_with(word, "profile="))
         return profile_read(word + strlen("profile="), line, err);
-    if (begins_with(word, "job="))
+    if (gm_text_starts_with(word, "job="))
         return job_read(word + strlen("job="), line, err);
-    if (begins_with(word, "owner="))
+    if (gm_text_starts_with(word, "owner="))
         return owner_read(word + strlen("owner="), key_load, line, err);
     if (line->word != GM_POLICY_ASK || line->command[0] != '\0')
         return unknown_condition_error(word, err);
@@ -176,8 +172,7 @@ enum gm_status gm_policy_parse(const char *what, struct gm_bytes text, gm_policy
     char word[WORD_SIZE];
     bool fits;
     out->count = 0;
-    if (text.size_bytes >= 3 && memcmp(text.data, "\xEF\xBB\xBF", 3) == 0) /* a byte order mark */
-        text = (struct gm_bytes){text.data + 3, text.size_bytes - 3};
+    text = gm_text_mark_skip(text);
     for (uint32_t number = 1; text.size_bytes > 0; number++, line_rest_skip(&text)) {
         if (!next_word_read(&text, word, &fits))
             continue;
@@ -201,7 +196,8 @@ static bool fits_line(const struct gm_policy_line *line, const struct gm_policy_
     return deal->price >= line->price_min && deal->price <= line->price_max &&
            deal->minutes >= line->minutes_min && deal->minutes <= line->minutes_max &&
            (line->profile[0] == '\0' || strcmp(line->profile, deal->profile) == 0) &&
-           begins_with(deal->job, line->job) && begins_with(deal->owner, line->owner);
+           gm_text_starts_with(deal->job, line->job) &&
+           gm_text_starts_with(deal->owner, line->owner);
 }
 
 const struct gm_policy_line *gm_policy_find(const struct gm_policy *policy,

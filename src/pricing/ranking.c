@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/plain_text.h"
 #include "base/text.h"
+#include "base/text_view.h"
 #include "pricing/cautions.h"
 #include "trust/blake3/blake3.h"
 
@@ -222,11 +223,6 @@ enum gm_status gm_ranking_sort(struct gm_ranking *ranking)
 
 /* ---- CSV ---- */
 
-static void text_put(struct gm_buf *out, const char *text)
-{
-    gm_buf_append(out, text, strlen(text));
-}
-
 /* A spreadsheet evaluates a cell that begins with = + - or @, even if it is quoted, unless an
    apostrophe comes first. Where the semicolon is the separator, a cell also begins after each. */
 static void csv_escaped_put(struct gm_buf *out, const char *text)
@@ -234,9 +230,9 @@ static void csv_escaped_put(struct gm_buf *out, const char *text)
     bool begins = true;
     for (const char *c = text; *c != '\0'; c++) {
         if (begins && strchr("=+-@", *c) != NULL)
-            text_put(out, "'");
+            gm_buf_text_append(out, "'");
         if (*c == '"')
-            text_put(out, "\"");
+            gm_buf_text_append(out, "\"");
         gm_buf_append(out, c, 1);
         begins = *c == ';' || (begins && (*c == ' ' || *c == '"'));
     }
@@ -247,18 +243,18 @@ static void cell_put(struct gm_buf *out, const json_t *value)
     char number[32];
     if (json_is_number(value)) {
         (void)snprintf(number, sizeof number, "%.15g", json_number_value(value));
-        text_put(out, number);
+        gm_buf_text_append(out, number);
     } else if (json_is_boolean(value)) {
-        text_put(out, json_is_true(value) ? "yes" : "no");
+        gm_buf_text_append(out, json_is_true(value) ? "yes" : "no");
     } else if (!json_is_null(value)) {
-        text_put(out, "\"");
+        gm_buf_text_append(out, "\"");
         if (json_is_string(value))
             csv_escaped_put(out, json_string_value(value));
         for (size_t i = 0; i < json_array_size(value); i++) {
-            text_put(out, i > 0 ? " | " : "");
+            gm_buf_text_append(out, i > 0 ? " | " : "");
             csv_escaped_put(out, json_string_value(json_array_get(value, i)));
         }
-        text_put(out, "\"");
+        gm_buf_text_append(out, "\"");
     }
 }
 
@@ -267,10 +263,10 @@ enum gm_status gm_ranking_csv(const struct gm_ranking *ranking, struct gm_buf *o
     for (size_t row = 0; row <= json_array_size(ranking->rows); row++) {
         for (size_t i = 0; i < COLUMN_COUNT; i++) {
             if (row == 0)
-                text_put(out, COLUMNS[i]);
+                gm_buf_text_append(out, COLUMNS[i]);
             else
                 cell_put(out, json_object_get(json_array_get(ranking->rows, row - 1), COLUMNS[i]));
-            text_put(out, i + 1 < COLUMN_COUNT ? "," : "\n");
+            gm_buf_text_append(out, i + 1 < COLUMN_COUNT ? "," : "\n");
         }
     }
     return out->status;

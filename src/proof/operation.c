@@ -56,14 +56,14 @@ bool gm_operation_qualifies(const struct gm_audit_view *view, uint32_t node)
         return false;
     if (at->int8 && term_count(program, at) < GM_INT8_BLOCK / 8) /* padding would fill the memory */
         return false;
-    uint64_t size_bytes = gm_audit_layout(&program->values[at->output_first]).blob_bytes;
+    uint64_t size_bytes = gm_tensor_layout_of(&program->values[at->output_first]).blob_bytes;
     for (uint32_t i = 0; i < at->input_count; i++) {
         uint32_t from = view->producers[at->inputs[i]];
         if (from != GM_AUDIT_NOTHING &&
             !gm_audit_committed(program, from, at->inputs[i] - program->nodes[from].output_first))
             return false;
         const struct gm_tensor_desc read = gm_quant_decoded(&program->values[at->inputs[i]]);
-        size_bytes += gm_audit_layout(&read).blob_bytes;
+        size_bytes += gm_tensor_layout_of(&read).blob_bytes;
         if (size_bytes > GM_OPERATION_BYTES_MAX)
             return false;
     }
@@ -80,7 +80,8 @@ enum gm_status gm_operation_needs(struct gm_audit_needs *needs, const struct gm_
         struct gm_audit_origin origin = gm_audit_origin_of(view, iteration, value);
         if (origin.is_record)
             GM_TRY(gm_audit_needs_add(needs, view, origin.iteration, origin.value, 0,
-                                      gm_audit_layout(&program->values[value]).tile_count, err));
+                                      gm_tensor_layout_of(&program->values[value]).tile_count,
+                                      err));
     }
     return GM_OK;
 }
@@ -344,7 +345,7 @@ static uint64_t chunk_at(const struct gm_tile_layout *layout, const struct opera
 static void tiles_point(struct operation *o, const struct gm_program *program,
                         uint64_t chunks[GM_OPERATION_TILES])
 {
-    struct gm_tile_layout layout = gm_audit_layout(&program->values[o->node->output_first]);
+    struct gm_tile_layout layout = gm_tensor_layout_of(&program->values[o->node->output_first]);
     uint64_t rows[GM_OPERATION_LINES], cols[GM_OPERATION_LINES];
     for (int i = 0; i < GM_OPERATION_LINES; i++) {
         rows[i] = largest_take(o->row_ratio, o->m);

@@ -67,12 +67,6 @@ enum gm_status gm_chunk_runs_add(struct gm_chunk_runs *list, uint64_t first, uin
     return GM_OK;
 }
 
-static enum gm_status layout_of(const struct gm_tensor_desc *desc, struct gm_tile_layout *layout,
-                                struct gm_error *err)
-{
-    return gm_tensor_layout(desc, layout, err);
-}
-
 /* Elements of a tensor that is not tiled, from the region's first to its last. */
 static struct gm_chunk_run flat_run(const struct gm_tensor_desc *desc,
                                     const struct gm_region *region)
@@ -112,7 +106,7 @@ static enum gm_status stored_runs(const struct gm_tensor_desc *desc, const struc
                                   struct gm_chunk_runs *out, struct gm_error *err)
 {
     struct gm_tile_layout layout;
-    GM_TRY(layout_of(desc, &layout, err));
+    GM_TRY(gm_tensor_layout(desc, &layout, err));
     if (!layout.tiled) {
         struct gm_chunk_run run = flat_run(desc, region);
         return gm_chunk_runs_add(out, run.first, run.count, err);
@@ -249,7 +243,7 @@ static enum gm_status stored_unpack(const struct gm_tensor_desc *desc,
                                     void *out, struct gm_error *err)
 {
     struct gm_tile_layout layout;
-    GM_TRY(layout_of(desc, &layout, err));
+    GM_TRY(gm_tensor_layout(desc, &layout, err));
     uint64_t given = gm_opening_chunk_count(list->runs, list->count);
     if (given > SIZE_MAX / GM_TILE_BYTES || chunks.size_bytes != given * GM_TILE_BYTES)
         return gm_error_set(err, GM_INVALID,

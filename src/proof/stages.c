@@ -27,11 +27,6 @@ static uint64_t product_terms(const struct gm_node *node, const struct gm_tensor
     return node->attrs[BATCHED] != 0 ? a->dims[a->rank - 2] : gm_tensor_rows(a);
 }
 
-static bool is_committed(const struct gm_node *node, uint32_t output)
-{
-    return (node->commit >> output & 1) != 0;
-}
-
 /* o goes on from m and ends with l, l goes on from m: where these are not committed, none has
    stages. */
 static struct gm_stages attention_stages(const struct gm_node *node, const struct gm_tensor_desc *q,
@@ -40,8 +35,8 @@ static struct gm_stages attention_stages(const struct gm_node *node, const struc
     struct gm_stages s = {.state_words = output == ATTENTION_L ? GM_SUM_LANES : 1,
                           .stage_terms = STAGE_TERMS,
                           .answer = gm_stages_attention};
-    bool by_m = output == ATTENTION_M || is_committed(node, ATTENTION_M);
-    if (by_m && (output != ATTENTION_O || is_committed(node, ATTENTION_L)))
+    bool by_m = output == ATTENTION_M || gm_node_commits(node, ATTENTION_M);
+    if (by_m && (output != ATTENTION_O || gm_node_commits(node, ATTENTION_L)))
         s.terms = q->dims[1];
     return s;
 }
@@ -53,10 +48,10 @@ static struct gm_stages loss_stages(const struct gm_node *node, const struct gm_
                           .stage_terms = STAGE_TERMS,
                           .answer = gm_stages_cross_entropy};
     if (output == CROSS_ENTROPY_M ||
-        (output == CROSS_ENTROPY_L && is_committed(node, CROSS_ENTROPY_M)))
+        (output == CROSS_ENTROPY_L && gm_node_commits(node, CROSS_ENTROPY_M)))
         s.terms = gm_tensor_cols(x);
     if (node->op == GM_OP_TOKEN_LOSSES && output == CROSS_ENTROPY_LOSS &&
-        is_committed(node, CROSS_ENTROPY_M) && is_committed(node, CROSS_ENTROPY_L))
+        gm_node_commits(node, CROSS_ENTROPY_M) && gm_node_commits(node, CROSS_ENTROPY_L))
         s.terms = gm_tensor_cols(x);
     if (output == CROSS_ENTROPY_COUNT)
         s.terms = gm_tensor_rows(x);
@@ -126,7 +121,7 @@ static bool is_for_one(const struct gm_program *program, gm_value value,
                        const struct gm_node *reader)
 {
     const struct gm_node *node = gm_program_writer(program, value);
-    if (is_committed(node, value - node->output_first))
+    if (gm_node_commits(node, value - node->output_first))
         return false;
     for (node++; node < reader; node++) {
         for (uint32_t i = 0; i < node->input_count; i++)

@@ -7,11 +7,6 @@
 enum { FRESH_MS = 2000, WAIT_MS = 1000, PATIENCE_MS = 3000 };
 enum { TERMS_FRESH_MS = 300000, TERMS_RETRY_MS = 10000 };
 
-static uint64_t now_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 static bool broker_price_ask(struct gm_market *market, uint64_t *price)
 {
     const struct gm_message request = {.type = GM_MESSAGE_TERMS_ASK};
@@ -51,7 +46,7 @@ static void *feed_main(void *arg)
         feed->has_price = feed->has_price || has_price;
         feed->known = feed->known || answered;
         feed->wanted = false;
-        feed->answered_ms = now_ms();
+        feed->answered_ms = gm_clock_monotonic_ms();
         (void)pthread_cond_broadcast(&feed->wake);
     }
     (void)pthread_mutex_unlock(&feed->lock);
@@ -77,13 +72,15 @@ enum gm_status gm_earnings_feed_start(struct gm_earnings_feed *feed, const struc
    `wait`, all callers share one deadline, which is WAIT_MS after the request began. */
 static void earnings_refresh(struct gm_earnings_feed *feed, uint64_t fresh_ms, bool wait)
 {
-    if (!feed->wanted && (feed->answered_ms == 0 || now_ms() - feed->answered_ms >= fresh_ms)) {
+    if (!feed->wanted &&
+        (feed->answered_ms == 0 || gm_clock_monotonic_ms() - feed->answered_ms >= fresh_ms)) {
         feed->wanted = true;
-        feed->wanted_ms = now_ms();
+        feed->wanted_ms = gm_clock_monotonic_ms();
         (void)pthread_cond_broadcast(&feed->wake);
     }
-    for (uint64_t passed_ms = now_ms() - feed->wanted_ms;
-         wait && feed->wanted && passed_ms < WAIT_MS; passed_ms = now_ms() - feed->wanted_ms) {
+    for (uint64_t passed_ms = gm_clock_monotonic_ms() - feed->wanted_ms;
+         wait && feed->wanted && passed_ms < WAIT_MS;
+         passed_ms = gm_clock_monotonic_ms() - feed->wanted_ms) {
         struct timespec until;
         gm_clock_deadline(&until, WAIT_MS - passed_ms);
         (void)pthread_cond_timedwait(&feed->wake, &feed->lock, &until);

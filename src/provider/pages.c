@@ -6,13 +6,8 @@
 #include <jansson.h>
 
 #include "base/buf_print.h"
+#include "base/json/json_get.h"
 #include "web/page.h"
-
-static const char *json_text_field(const json_t *view, const char *name)
-{
-    const char *text = json_string_value(json_object_get(view, name));
-    return text != NULL ? text : "";
-}
 
 static long long json_integer_field(const json_t *view, const char *name)
 {
@@ -28,20 +23,20 @@ static void row_print(void *ctx, const char *name, const char *text)
 static void page_write(const json_t *view, struct gm_buf *out)
 {
     const json_t *slots = json_object_get(view, "slots");
-    gm_buf_print(out, "%s, %s%s%s\n\n", json_text_field(view, "worker"),
-                 json_text_field(view, "state"),
-                 json_text_field(view, "why")[0] != '\0' ? ": " : "", json_text_field(view, "why"));
-    if (json_text_field(view, "trouble")[0] != '\0')
-        gm_buf_print(out, "trouble: %s\n\n", json_text_field(view, "trouble"));
+    gm_buf_print(
+        out, "%s, %s%s%s\n\n", gm_json_text_get(view, "worker"), gm_json_text_get(view, "state"),
+        gm_json_text_get(view, "why")[0] != '\0' ? ": " : "", gm_json_text_get(view, "why"));
+    if (gm_json_text_get(view, "trouble")[0] != '\0')
+        gm_buf_print(out, "trouble: %s\n\n", gm_json_text_get(view, "trouble"));
     const json_t *warnings = json_object_get(view, "warnings");
     for (size_t i = 0; i < json_array_size(warnings); i++)
         row_print(out, "warning", json_string_value(json_array_get(warnings, i)));
     for (size_t i = 0; i < json_array_size(slots); i++) {
         const json_t *slot = json_array_get(slots, i);
         gm_buf_print(out, "slot %lld  %s: %s%s%s\n", json_integer_field(slot, "slot"),
-                     json_text_field(slot, "device"), json_text_field(slot, "does"),
-                     json_text_field(slot, "why")[0] != '\0' ? ": " : "",
-                     json_text_field(slot, "why"));
+                     gm_json_text_get(slot, "device"), gm_json_text_get(slot, "does"),
+                     gm_json_text_get(slot, "why")[0] != '\0' ? ": " : "",
+                     gm_json_text_get(slot, "why"));
     }
     gm_buf_print(out, "\n%lld tasks accepted\n", json_integer_field(view, "accepted"));
     gm_earnings_rows_emit(json_object_get(view, "earnings"), row_print, out);
@@ -95,7 +90,7 @@ static void metric_write(struct gm_buf *out, const struct metric *metric, const 
 static void state_write(struct gm_buf *out, const json_t *slot, const char *state, bool holds)
 {
     gm_buf_print(out, "gradmill_worker_device_state{device=\"%s\",state=\"%s\"} %d\n",
-                 json_text_field(slot, "label"), state, holds);
+                 gm_json_text_get(slot, "label"), state, holds);
 }
 
 /* Writes a sample of 0 or 1 for every state of every device, so that an alert also sees when a
@@ -112,7 +107,7 @@ static void states_write(const json_t *view, struct gm_buf *out)
         const json_t *slot = json_array_get(slots, i), *energy = json_object_get(slot, "energy");
         for (size_t j = 0; j < sizeof conditions / sizeof *conditions; j++)
             state_write(out, slot, conditions[j],
-                        strcmp(json_text_field(slot, "condition"), conditions[j]) == 0);
+                        strcmp(gm_json_text_get(slot, "condition"), conditions[j]) == 0);
         for (size_t j = 0; j < sizeof flags / sizeof *flags; j++)
             state_write(out, slot, flags[j],
                         json_is_true(json_object_get(slot, flags[j])) ||
@@ -124,7 +119,8 @@ static void metrics_write(const json_t *view, struct gm_buf *out)
 {
     static const struct metric working = {"working", "gauge", NULL, NULL,
                                           "1 while the worker may take tasks."};
-    metric_write(out, &working, strcmp(json_text_field(view, "state"), "working") == 0 ? "1" : "0");
+    metric_write(out, &working,
+                 strcmp(gm_json_text_get(view, "state"), "working") == 0 ? "1" : "0");
     static const struct metric warnings = {"warnings", "gauge", NULL, NULL,
                                            "The number of warnings that gradmill top shows."};
     char number[32];

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/json/json_get.h"
 #include "base/mem.h"
 #include "base/os/clock.h"
 #include "base/text.h"
@@ -36,12 +37,6 @@ enum {
 
 static const char *const count_names[GM_TALLY_COUNTS] = {
     "paid", "unpaid", "void", "returned", "pay_nano", "pay_rest", "metered_pay_nano", "expired"};
-
-static uint64_t json_count_get(const json_t *object, const char *name)
-{
-    const json_int_t count = json_integer_value(json_object_get(object, name));
-    return count > 0 ? (uint64_t)count : 0;
-}
 
 static void count_set(json_t *object, const char *name, uint64_t count)
 {
@@ -111,8 +106,8 @@ static void result_token_record(struct gm_tally *tally, struct gm_bytes token)
 static void run_work_add(struct gm_tally *tally, const json_t *lease)
 {
     tally->work.accepted++;
-    tally->work.operations += json_count_get(lease, "flops");
-    tally->work.busy_ns += json_count_get(lease, "busy_ns");
+    tally->work.operations += gm_json_count_get(lease, "flops");
+    tally->work.busy_ns += gm_json_count_get(lease, "busy_ns");
     if (tally->watcher != NULL)
         tally->watcher(tally->watcher_ctx, &tally->work);
 }
@@ -132,16 +127,16 @@ static void verdict_token_record(struct gm_tally *tally, struct gm_bytes token)
     const bool accepted = verdict.finding == GM_FINDING_ACCEPTED ||
                           verdict.finding == GM_FINDING_REPLAYED ||
                           verdict.finding == GM_FINDING_AUDITED;
-    const uint64_t price = json_count_get(open, "price"),
-                   flops = accepted ? json_count_get(open, "flops") : 0;
+    const uint64_t price = gm_json_count_get(open, "price"),
+                   flops = accepted ? gm_json_count_get(open, "flops") : 0;
     const uint64_t nano = gm_cost_nano(flops, price, &tally->counts[GM_TALLY_REST]);
     tally->counts[!accepted ? GM_TALLY_VOID : price != 0 ? GM_TALLY_PAID : GM_TALLY_UNPAID]++;
     tally->counts[GM_TALLY_PAY] += nano;
-    if (json_count_get(open, "metered") != 0) {
+    if (gm_json_count_get(open, "metered") != 0) {
         tally->counts[GM_TALLY_METERED] += nano;
         if (price != 0 && energy_meter(tally) != NULL)
             gm_energy_paid_lease_record(tally->lending->energy, flops,
-                                        json_count_get(open, "busy_ns"));
+                                        gm_json_count_get(open, "busy_ns"));
     }
     if (accepted && is_of_this_run(tally, verdict.issued_s))
         run_work_add(tally, open);
@@ -190,11 +185,11 @@ static void open_leases_expire(struct gm_tally *tally, bool behind)
     {
         const bool done = json_object_get(open, "flops") != NULL;
         const uint64_t end_s =
-            json_count_get(open, "time") + (done ? VERDICT_WAIT_S : RESULT_WAIT_S);
+            gm_json_count_get(open, "time") + (done ? VERDICT_WAIT_S : RESULT_WAIT_S);
         if ((!behind && end_s < now_s) || (!done && json_object_size(leases) > OPEN_MAX)) {
             tally->counts[GM_TALLY_EXPIRED] += done;
             (void)json_object_del(leases, name);
-        } else if (json_count_get(open, "dropped") != 0) {
+        } else if (gm_json_count_get(open, "dropped") != 0) {
             tally->dropped_count++;
         } else {
             tally->pending_count += done;
@@ -233,7 +228,7 @@ static bool receipts_piece_read(struct gm_tally *tally, const char *name)
     struct gm_file_info info;
     struct gm_file *file;
     size_t got_bytes = 0, used_bytes = 0;
-    const uint64_t read_bytes = json_count_get(state_object(tally, "receipts"), name);
+    const uint64_t read_bytes = gm_json_count_get(state_object(tally, "receipts"), name);
     (void)snprintf(path, sizeof path, "%s/receipts/%s", tally->folder, name);
     if (!gm_pattern_matches("*.cborseq", name) || gm_path_info(path, &info, NULL) != GM_OK ||
         info.size_bytes <= read_bytes || gm_file_open(path, GM_FILE_READ, &file, NULL) != GM_OK)
@@ -313,8 +308,8 @@ static void state_load(struct gm_tally *tally)
     if (status == GM_OK)
         tally->state = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
     gm_buf_fini(&text);
-    tally->foreign = json_count_get(tally->state, "version") > VERSION;
-    const bool readable = json_count_get(tally->state, "version") == VERSION;
+    tally->foreign = gm_json_count_get(tally->state, "version") > VERSION;
+    const bool readable = gm_json_count_get(tally->state, "version") == VERSION;
     (void)gm_key_public_hex(broker, tally->broker);
     (void)gm_key_public_hex(worker, tally->key);
     if (!readable || !state_field_equals(tally->state, "broker", broker) ||
@@ -332,7 +327,7 @@ static void state_load(struct gm_tally *tally)
             json_pack("{s:i, s:s, s:s}", "version", VERSION, "broker", broker, "worker", worker);
     }
     for (size_t i = 0; i < GM_TALLY_COUNTS; i++)
-        tally->counts[i] = json_count_get(tally->state, count_names[i]);
+        tally->counts[i] = gm_json_count_get(tally->state, count_names[i]);
     tally->counts[GM_TALLY_REST] %= GM_COST_UNIT;
     if (tally->lending->energy != NULL)
         gm_energy_restore(tally->lending->energy, state_object(tally, "energy"));
@@ -514,11 +509,11 @@ void gm_tally_table_rows_emit(const json_t *view,
     char when[GM_TEXT_TIME_CHARS], time[GM_TEXT_SIZE_CHARS];
     const json_t *machine = json_object_get(view, "machine");
     const json_t *energy = json_object_get(view, "energy");
-    const uint64_t unmetered_s = json_count_get(energy, "unmetered_seconds");
+    const uint64_t unmetered_s = gm_json_count_get(energy, "unmetered_seconds");
     if (machine == NULL)
         return;
-    const uint64_t paid = json_count_get(machine, "paid");
-    const uint64_t unknown = json_count_get(machine, "unknown");
+    const uint64_t paid = gm_json_count_get(machine, "paid");
+    const uint64_t unknown = gm_json_count_get(machine, "unknown");
     const bool counting = json_is_true(json_object_get(machine, "counting"));
     (void)snprintf(text, sizeof text, "%s%llu paid task%s",
                    counting ? "still counts its receipts; so far " : "", (unsigned long long)paid,
@@ -528,9 +523,10 @@ void gm_tally_table_rows_emit(const json_t *view,
                        money_text(a, view, machine, "pay"));
     for (size_t i = GM_TALLY_UNPAID; i <= GM_TALLY_RETURNED; i++)
         gm_text_append(text, sizeof text, ", %llu %s",
-                       (unsigned long long)json_count_get(machine, count_names[i]), count_names[i]);
+                       (unsigned long long)gm_json_count_get(machine, count_names[i]),
+                       count_names[i]);
     gm_text_append(text, sizeof text, ", %llu pending",
-                   (unsigned long long)json_count_get(machine, "pending"));
+                   (unsigned long long)gm_json_count_get(machine, "pending"));
     if (unknown > 0)
         gm_text_append(text, sizeof text, ", %llu with an unknown verdict",
                        (unsigned long long)unknown);
@@ -538,8 +534,8 @@ void gm_tally_table_rows_emit(const json_t *view,
     if (energy == NULL)
         return;
     (void)snprintf(text, sizeof text, "%.3f kWh since %s, which cost %s",
-                   (double)json_count_get(energy, "joules") / 3.6e6,
-                   gm_text_from_time(when, json_count_get(energy, "since")),
+                   (double)gm_json_count_get(energy, "joules") / 3.6e6,
+                   gm_text_from_time(when, gm_json_count_get(energy, "since")),
                    money_text(a, view, energy, "cost"));
     if (unmetered_s > 0)
         gm_text_append(text, sizeof text, ", and %s of work at an unknown draw",

@@ -6,19 +6,15 @@
 #include <time.h>
 
 #include "base/os/clock.h"
+#include "base/text_view.h"
 #include "s3/escape.h"
 #include "trust/sha256.h"
 
 enum { QUERY_SIZE = 8192, SCOPE_SIZE = 80, SECRET_SIZE = 1100, DAY_CHARS = 8 };
 
-static struct gm_bytes text_bytes(const char *text)
-{
-    return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
-}
-
 static struct gm_hash mac(const struct gm_hash *key, const char *text)
 {
-    return gm_sha256_hmac((struct gm_bytes){key->bytes, sizeof key->bytes}, text_bytes(text));
+    return gm_sha256_hmac((struct gm_bytes){key->bytes, sizeof key->bytes}, gm_text_view(text));
 }
 
 bool gm_sigv4_stamp(uint64_t unix_s, char out[static GM_SIGV4_STAMP_SIZE])
@@ -78,7 +74,7 @@ static enum gm_status signature_write(const struct gm_sigv4_who *who,
     (void)snprintf(text, sizeof text, "AWS4-HMAC-SHA256\n%s\n%s\n%s", request->stamp,
                    scope_write(who, request->stamp, scope), gm_hash_hex(out, &hash));
     const struct gm_bytes day = {(const uint8_t *)request->stamp, DAY_CHARS};
-    struct gm_hash key = gm_sha256_hmac(text_bytes(secret), day);
+    struct gm_hash key = gm_sha256_hmac(gm_text_view(secret), day);
     key = mac(&key, who->region);
     key = mac(&key, "s3");
     key = mac(&key, "aws4_request");

@@ -3,21 +3,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text_view.h"
+
 enum { DEPTH_MAX = 16, CODE_POINT_MAX = 0x10ffff };
 
 static const char blanks[] = " \t\r\n";
-
-static bool starts_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
 
 /* Skips blanks, comments and the XML declaration. */
 static const char *blanks_and_comments_skip(const char *at)
 {
     for (;;) {
         at += strspn(at, blanks);
-        const char *close = starts_with(at, "<?") ? "?>" : starts_with(at, "<!--") ? "-->" : NULL;
+        const char *close = gm_text_starts_with(at, "<?")     ? "?>"
+                            : gm_text_starts_with(at, "<!--") ? "-->"
+                                                              : NULL;
         const char *end = close == NULL ? NULL : strstr(at + 2, close);
         if (end == NULL)
             return at;
@@ -46,7 +45,7 @@ static bool element_read(const char *at, int depth, struct gm_xml *out)
     out->content = out->content_end = out->end = at + 1;
     if (at[-1] == '/')
         return true;
-    for (at = tag_find(out->content); !starts_with(at, "</");) {
+    for (at = tag_find(out->content); !gm_text_starts_with(at, "</");) {
         struct gm_xml child;
         if (!element_read(at, depth + 1, &child))
             return false;
@@ -63,15 +62,14 @@ static bool element_read(const char *at, int depth, struct gm_xml *out)
 
 bool gm_xml_parse(const char *text, struct gm_xml *root)
 {
-    if (starts_with(text, "\xef\xbb\xbf")) /* a byte order mark */
-        text += 3;
+    text = (const char *)gm_text_mark_skip(gm_text_view(text)).data;
     return element_read(blanks_and_comments_skip(text), 0, root) &&
            *blanks_and_comments_skip(root->end) == '\0';
 }
 
 bool gm_xml_is(const struct gm_xml *element, const char *name)
 {
-    return element->name_chars == strlen(name) && starts_with(element->name, name);
+    return element->name_chars == strlen(name) && gm_text_starts_with(element->name, name);
 }
 
 bool gm_xml_next(const struct gm_xml *parent, const char *name, struct gm_xml *child)
@@ -90,12 +88,12 @@ static unsigned long reference_read(const char **at)
 {
     static const char *const names[] = {"&amp;", "&lt;", "&gt;", "&quot;", "&apos;"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (starts_with(*at, names[i])) {
+        if (gm_text_starts_with(*at, names[i])) {
             *at += strlen(names[i]);
             return (unsigned char)"&<>\"'"[i];
         }
     }
-    if (!starts_with(*at, "&#"))
+    if (!gm_text_starts_with(*at, "&#"))
         return 0;
     const bool hex = (*at)[2] == 'x';
     const char *digits = *at + 2 + hex;

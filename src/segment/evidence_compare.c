@@ -158,7 +158,7 @@ static enum gm_status output_dispute_try(struct comparison *c, struct gm_query_p
     if (status != GM_OK)
         return status == GM_LIMIT ? GM_OK : status;
     const struct gm_cone_leaf *leaves = gm_cone_leaves(cone, &count);
-    bool suits = gm_audit_layout(&program->values[value]).tile_count <= CHUNKS_MAX;
+    bool suits = gm_tensor_layout_of(&program->values[value]).tile_count <= CHUNKS_MAX;
     for (uint32_t i = 0; i < count; i++)
         suits = suits && !differs[leaves[i].value];
     gm_cone_free(cone);
@@ -244,7 +244,7 @@ static enum gm_status traces_compare(struct comparison *c, struct gm_error *err)
 static enum gm_status chunks_read(const struct gm_answer_shape *shape, struct side *side,
                                   gm_value value, struct gm_bytes *cvs)
 {
-    const uint64_t count = gm_audit_layout(&shape->view.program->values[value]).tile_count;
+    const uint64_t count = gm_tensor_layout_of(&shape->view.program->values[value]).tile_count;
     GM_TRY(gm_cbor_read_bytes(&side->reader, "chunks", cvs));
     if (cvs->size_bytes != (count == 1 ? 0 : count * GM_HASH_SIZE))
         return GM_INVALID;

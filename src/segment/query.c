@@ -19,14 +19,6 @@ void gm_query_encode(const struct gm_query *query, struct gm_buf *out)
     }
 }
 
-static enum gm_status u32_read(struct gm_cbor_reader *r, const char *field, uint32_t *out)
-{
-    uint64_t value;
-    GM_TRY(gm_cbor_read_u64_max(r, field, UINT32_MAX, &value));
-    *out = (uint32_t)value;
-    return GM_OK;
-}
-
 enum gm_status gm_query_decode_next(struct gm_bytes *bytes, struct gm_query *out,
                                     struct gm_error *err)
 {
@@ -35,19 +27,19 @@ enum gm_status gm_query_decode_next(struct gm_bytes *bytes, struct gm_query *out
     *out = (struct gm_query){.number = 0};
     gm_cbor_reader_init(&r, *bytes, err);
     GM_TRY(gm_cbor_array_begin(&r, "query", NULL));
-    GM_TRY(u32_read(&r, "number", &out->number));
-    GM_TRY(u32_read(&r, "step", &out->step));
-    GM_TRY(u32_read(&r, "kind", &kind));
+    GM_TRY(gm_cbor_read_u32(&r, "number", &out->number));
+    GM_TRY(gm_cbor_read_u32(&r, "step", &out->step));
+    GM_TRY(gm_cbor_read_u32(&r, "kind", &kind));
     if (kind < GM_QUERY_AUDIT || kind > GM_QUERY_ANSWERS)
         return gm_error_set(err, GM_INVALID, "query: unknown kind %u", kind);
     out->kind = (enum gm_query_kind)kind;
-    GM_TRY(u32_read(&r, "task", &out->place.task));
-    GM_TRY(u32_read(&r, "operation", &out->place.node));
-    GM_TRY(u32_read(&r, "output", &out->place.output));
+    GM_TRY(gm_cbor_read_u32(&r, "task", &out->place.task));
+    GM_TRY(gm_cbor_read_u32(&r, "operation", &out->place.node));
+    GM_TRY(gm_cbor_read_u32(&r, "output", &out->place.output));
     GM_TRY(gm_cbor_read_u64(&r, "chunk", &out->place.chunk));
     while (gm_cbor_items_left(&r) > 0 && out->challenge_count < GM_SEGMENT_CHALLENGES_MAX) {
         struct gm_query_challenge *challenge = &out->challenges[out->challenge_count++];
-        GM_TRY(u32_read(&r, "challenged task", &challenge->task));
+        GM_TRY(gm_cbor_read_u32(&r, "challenged task", &challenge->task));
         GM_TRY(gm_cbor_read_bytes(&r, "challenge", &challenge->token));
     }
     GM_TRY(gm_cbor_end(&r));

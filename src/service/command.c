@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/os/child.h"
 #include "base/text.h"
+#include "base/text_view.h"
 
 enum gm_status gm_service_command(const char *const *words, struct gm_error *err)
 {
@@ -40,9 +41,9 @@ enum gm_status gm_service_env_read(const char *path, struct gm_buf *out, struct 
     const size_t size_bytes = out->size_bytes;
     if (size_bytes > 0 && memchr(out->data, '\0', size_bytes) != NULL)
         return gm_error_set(err, GM_INVALID, "%s: save this file as UTF-8", path);
-    const bool marked = size_bytes >= 3 && memcmp(out->data, "\xEF\xBB\xBF", 3) == 0;
+    const size_t mark_bytes = size_bytes - gm_text_mark_skip(gm_buf_view(out)).size_bytes;
     out->size_bytes = 0;
-    for (size_t i = marked ? 3 : 0; i < size_bytes; i++) {
+    for (size_t i = mark_bytes; i < size_bytes; i++) {
         if (out->data[i] != '\r')
             out->data[out->size_bytes++] = out->data[i];
     }

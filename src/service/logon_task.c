@@ -27,21 +27,17 @@ static bool tray_is_running(void)
     return taken;
 }
 
-static uint64_t now_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 /* The request "quit" is repeated until it succeeds, since a tray program that has just started is
    not listening yet. */
 static enum gm_status tray_stop(struct gm_error *err)
 {
     char folder[GM_PATH_MAX];
-    const uint64_t end_ms = now_ms() + GM_SERVICE_STOP_S * UINT64_C(1000) + START_WAIT_MS;
+    const uint64_t end_ms =
+        gm_clock_monotonic_ms() + GM_SERVICE_STOP_S * UINT64_C(1000) + START_WAIT_MS;
     GM_TRY(gm_service_config_path(GM_TRAY_FOLDER, folder, err));
     for (bool asked = false; tray_is_running(); gm_clock_wait_ms(LOOK_MS)) {
         struct gm_buf answer;
-        if (now_ms() > end_ms)
+        if (gm_clock_monotonic_ms() > end_ms)
             return gm_error_set(err, GM_BUSY, "%s does not end: end it in the Task Manager",
                                 TRAY_PROGRAM);
         gm_buf_init(&answer, GM_CONTROL_ANSWER_BYTES);
@@ -56,12 +52,12 @@ static enum gm_status tray_stop(struct gm_error *err)
 static enum gm_status tray_start_in(const char *working_folder, struct gm_error *err)
 {
     char program[GM_PATH_MAX], folder[GM_PATH_MAX];
-    const uint64_t end_ms = now_ms() + START_WAIT_MS;
+    const uint64_t end_ms = gm_clock_monotonic_ms() + START_WAIT_MS;
     GM_TRY(gm_service_sibling_path(TRAY_PROGRAM, program, err));
     GM_TRY(gm_service_sibling_path(".", folder, err));
     GM_TRY(gm_logon_program_start(program, working_folder != NULL ? working_folder : folder, err));
     while (!tray_is_running()) {
-        if (now_ms() > end_ms)
+        if (gm_clock_monotonic_ms() > end_ms)
             return gm_error_set(err, GM_UNAVAILABLE,
                                 "%s did not start: a virus scanner may have stopped it", program);
         gm_clock_wait_ms(LOOK_MS);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json/json_get.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 
@@ -59,12 +60,6 @@ enum gm_tray_action gm_tray_step(struct gm_tray_state *state, const struct gm_tr
 
 /* ---- the icon ---- */
 
-static const char *status_field_text(const json_t *glance, const char *name)
-{
-    const char *text = json_string_value(json_object_get(glance, name));
-    return text != NULL ? text : "";
-}
-
 static void item_add(struct gm_tray_face *face, const char *text, enum gm_tray_command command)
 {
     assert(face->item_count < GM_TRAY_ITEMS_MAX);
@@ -79,7 +74,7 @@ static uint32_t status_line_add(const struct gm_tray_state *state, const json_t 
                                 struct gm_tray_face *face)
 {
     char text[2 * GM_TRAY_TEXT_SIZE] = "Gradmill: ";
-    const char *why = status_field_text(glance, "why");
+    const char *why = gm_json_text_get(glance, "why");
     const bool failed = !state->runs && state->exit_code != 0;
     if (state->quits)
         gm_text_append(text, sizeof text, "handing in its work before it quits");
@@ -89,14 +84,14 @@ static uint32_t status_line_add(const struct gm_tray_state *state, const json_t 
     else if (glance == NULL)
         gm_text_append(text, sizeof text, "waiting for the worker to answer");
     else
-        gm_text_append(text, sizeof text, "%s%s%s", status_field_text(glance, "state"),
+        gm_text_append(text, sizeof text, "%s%s%s", gm_json_text_get(glance, "state"),
                        why[0] != '\0' ? ", " : "", why);
     item_add(face, text, GM_TRAY_NONE);
     if (failed || json_is_true(json_object_get(glance, "troubled")))
         return RED;
     if (glance == NULL || json_is_true(json_object_get(glance, "paused")))
         return GREY;
-    return strcmp(status_field_text(glance, "state"), "working") == 0 ? GREEN : BLUE;
+    return strcmp(gm_json_text_get(glance, "state"), "working") == 0 ? GREEN : BLUE;
 }
 
 static void commands_add(const struct gm_tray_state *state, const json_t *glance,

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/text_view.h"
 #include "text/chat_json.h"
 #include "text/jinja/jinja.h"
 
@@ -10,27 +11,22 @@
 static const char last_line[] =
     "{#- The model was trained with the defaults above. Its original template: #}\n";
 
-static void text_append(struct gm_buf *out, const char *text)
-{
-    gm_buf_append(out, text, strlen(text));
-}
-
 /* ---- literals ---- */
 
 /* Appends a Jinja string literal, using only escapes that all chat template interpreters know. */
 static void string_put(struct gm_buf *out, struct gm_bytes text)
 {
-    text_append(out, "'");
+    gm_buf_text_append(out, "'");
     for (size_t i = 0; i < text.size_bytes; i++) {
         const uint8_t byte = text.data[i];
         if (byte == '\n' || byte == '\r') {
-            text_append(out, byte == '\n' ? "\\n" : "\\r");
+            gm_buf_text_append(out, byte == '\n' ? "\\n" : "\\r");
             continue;
         }
         gm_buf_append(out, "\\", byte == '\'' || byte == '\\');
         gm_buf_append(out, &byte, 1);
     }
-    text_append(out, "'");
+    gm_buf_text_append(out, "'");
 }
 
 static void value_put(struct gm_buf *out, json_t *value)
@@ -42,26 +38,26 @@ static void value_put(struct gm_buf *out, json_t *value)
     if (json_is_string(value)) {
         string_put(out, gm_json_bytes(value));
     } else if (json_is_array(value)) {
-        text_append(out, "[");
+        gm_buf_text_append(out, "[");
         json_array_foreach(value, i, item)
         {
-            text_append(out, i > 0 ? ", " : "");
+            gm_buf_text_append(out, i > 0 ? ", " : "");
             value_put(out, item);
         }
-        text_append(out, "]");
+        gm_buf_text_append(out, "]");
     } else if (json_is_object(value)) {
-        text_append(out, "{ "); /* The spaces keep two braces from looking like a tag. */
+        gm_buf_text_append(out, "{ "); /* The spaces keep two braces from looking like a tag. */
         json_object_foreach(value, key, item)
         {
-            text_append(out, i++ > 0 ? ", " : "");
+            gm_buf_text_append(out, i++ > 0 ? ", " : "");
             string_put(out, (struct gm_bytes){(const uint8_t *)key, strlen(key)});
-            text_append(out, ": ");
+            gm_buf_text_append(out, ": ");
             value_put(out, item);
         }
-        text_append(out, " }");
+        gm_buf_text_append(out, " }");
     } else {
         (void)json_dumpb(value, word, sizeof word - 1, JSON_ENCODE_ANY);
-        text_append(out, json_is_null(value) ? "none" : word);
+        gm_buf_text_append(out, json_is_null(value) ? "none" : word);
     }
 }
 
@@ -88,20 +84,20 @@ static void variable_put(struct gm_buf *out, const char *name, json_t *value)
     const char *const words[] = {
         "{%- if ", name, " is not defined or ", name, " is none %}\n    {%- set ", name, " = "};
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        text_append(out, words[i]);
+        gm_buf_text_append(out, words[i]);
     value_put(out, value);
-    text_append(out, " %}\n{%- endif %}\n");
+    gm_buf_text_append(out, " %}\n{%- endif %}\n");
 }
 
 static void default_system_put(struct gm_buf *out, json_t *text, bool parts)
 {
-    text_append(out,
-                "{%- if not messages or messages[0]['role'] not in ['system', 'developer'] %}\n"
-                "    {%- set messages = [{ 'role': 'system', 'content': ");
-    text_append(out, parts ? "[{ 'type': 'text', 'text': " : "");
+    gm_buf_text_append(
+        out, "{%- if not messages or messages[0]['role'] not in ['system', 'developer'] %}\n"
+             "    {%- set messages = [{ 'role': 'system', 'content': ");
+    gm_buf_text_append(out, parts ? "[{ 'type': 'text', 'text': " : "");
     value_put(out, text);
-    text_append(out, parts ? " }]" : "");
-    text_append(out, " }] + messages %}\n{%- endif %}\n");
+    gm_buf_text_append(out, parts ? " }]" : "");
+    gm_buf_text_append(out, " }] + messages %}\n{%- endif %}\n");
 }
 
 /* Appends the lines that set all defaults. Jinja's trim_blocks drops their last line feed, so the
@@ -117,7 +113,7 @@ static void preamble_put(struct gm_buf *out, const json_t *defaults, bool parts)
     }
     if (json_is_string(system))
         default_system_put(out, system, parts);
-    text_append(out, last_line);
+    gm_buf_text_append(out, last_line);
 }
 
 bool gm_chat_defaults_exist(const json_t *defaults)
@@ -153,7 +149,7 @@ struct gm_bytes gm_chat_defaults_strip(struct gm_bytes source, const json_t *def
 static void if_branch_put(struct gm_buf *out, const char *tag, struct gm_bytes source)
 {
     const bool fed = source.size_bytes > 0 && source.data[source.size_bytes - 1] == '\n';
-    text_append(out, tag);
+    gm_buf_text_append(out, tag);
     gm_buf_append(out, source.data, source.size_bytes - fed);
 }
 
@@ -174,7 +170,7 @@ enum gm_status gm_chat_defaults_wrap(const struct gm_model_files *model, struct 
     } else {
         if_branch_put(out, "{% if tools %}\n", gm_json_bytes(tool_use));
         if_branch_put(out, "{% else %}\n", original);
-        text_append(out, "{% endif %}");
+        gm_buf_text_append(out, "{% endif %}");
     }
     if (out->status != GM_OK)
         return gm_error_set(err, out->status, "not enough memory for the chat template");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/os/memory.h"
+#include "base/text_view.h"
 #include "text/chat_json.h"
 #include "text/unicode.h"
 
@@ -29,16 +30,6 @@ struct layout {
     struct gm_buf one, three;
     struct gm_bytes pieces[PIECE_COUNT];
 };
-
-static struct gm_bytes bytes_of(const char *text)
-{
-    return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
-}
-
-static void text_append(struct gm_buf *out, const char *text)
-{
-    gm_buf_append(out, text, strlen(text));
-}
 
 /* Splits `rest` at the first `mark`. Without one, `before` gets all of it. */
 static bool split_at_mark(struct gm_bytes *rest, const char *mark, struct gm_bytes *before)
@@ -111,7 +102,7 @@ static bool layout_matches_text(const struct layout *layout, struct gm_bytes tex
 {
     for (int i = 0; i < 2 * questions - 1; i++) {
         if (!prefix_skip(&text, layout->pieces[piece_before_message(i, questions)]) ||
-            !prefix_skip(&text, bytes_of(marks[i % 2])))
+            !prefix_skip(&text, gm_text_view(marks[i % 2])))
             return false;
     }
     return gm_bytes_equal(text, layout->pieces[AFTER_LAST]);
@@ -148,7 +139,7 @@ static void first_token_remove(struct layout *layout, const struct gm_tokenizer 
 static void string_put(struct gm_buf *out, struct gm_bytes text)
 {
     uint32_t code;
-    text_append(out, "\"");
+    gm_buf_text_append(out, "\"");
     for (size_t at = 0, size; at < text.size_bytes; at += size) {
         char escape[16];
         size = gm_utf8_read((struct gm_bytes){text.data + at, text.size_bytes - at}, &code);
@@ -156,13 +147,13 @@ static void string_put(struct gm_buf *out, struct gm_bytes text)
             break;
         (void)snprintf(escape, sizeof escape, code > 0xffff ? "\\U%08x" : "\\u%04x", code);
         if (code == '\n' || code == '\\')
-            text_append(out, code == '\n' ? "\\n" : "\\\\");
+            gm_buf_text_append(out, code == '\n' ? "\\n" : "\\\\");
         else if (code == '"' || !gm_char_is_printable(code))
-            text_append(out, escape);
+            gm_buf_text_append(out, escape);
         else
             gm_buf_append(out, text.data + at, size);
     }
-    text_append(out, "\"");
+    gm_buf_text_append(out, "\"");
 }
 
 static void template_piece_put(struct gm_buf *out, struct gm_bytes rest)
@@ -171,11 +162,11 @@ static void template_piece_put(struct gm_buf *out, struct gm_bytes rest)
         struct gm_bytes text;
         system = split_at_mark(&rest, system_mark, &text);
         if (text.size_bytes > 0) {
-            text_append(out, "{{ ");
+            gm_buf_text_append(out, "{{ ");
             string_put(out, text);
-            text_append(out, " }}");
+            gm_buf_text_append(out, " }}");
         }
-        text_append(out, system ? "{{ $.System }}" : "");
+        gm_buf_text_append(out, system ? "{{ $.System }}" : "");
     }
 }
 
@@ -186,28 +177,28 @@ static void if_last_branch_put(struct gm_buf *out, struct gm_bytes if_last,
         template_piece_put(out, otherwise);
         return;
     }
-    text_append(out, "{{ if $last }}");
+    gm_buf_text_append(out, "{{ if $last }}");
     template_piece_put(out, if_last);
-    text_append(out, "{{ else }}");
+    gm_buf_text_append(out, "{{ else }}");
     template_piece_put(out, otherwise);
-    text_append(out, "{{ end }}");
+    gm_buf_text_append(out, "{{ end }}");
 }
 
 static void layout_put(struct gm_buf *out, const struct gm_bytes pieces[static PIECE_COUNT])
 {
-    text_append(out, "{{- $first := true }}\n"
-                     "{{- range $i, $_ := .Messages }}\n"
-                     "  {{- $last := eq (len (slice $.Messages $i)) 1 }}\n"
-                     "  {{- if eq .Role \"user\" }}\n"
-                     "    {{- if $first }}");
+    gm_buf_text_append(out, "{{- $first := true }}\n"
+                            "{{- range $i, $_ := .Messages }}\n"
+                            "  {{- $last := eq (len (slice $.Messages $i)) 1 }}\n"
+                            "  {{- if eq .Role \"user\" }}\n"
+                            "    {{- if $first }}");
     if_last_branch_put(out, pieces[BEFORE_ONLY], pieces[BEFORE_FIRST]);
-    text_append(out, "\n    {{- else }}");
+    gm_buf_text_append(out, "\n    {{- else }}");
     if_last_branch_put(out, pieces[BEFORE_LAST], pieces[BEFORE_LATER]);
-    text_append(out, "\n    {{- end }}{{ $first = false }}\n    {{- .Content }}");
+    gm_buf_text_append(out, "\n    {{- end }}{{ $first = false }}\n    {{- .Content }}");
     if_last_branch_put(out, pieces[AFTER_LAST], pieces[BEFORE_ANSWER]);
-    text_append(out, "\n  {{- else if eq .Role \"assistant\" }}{{ .Content }}\n"
-                     "  {{- end }}\n"
-                     "{{- end }}");
+    gm_buf_text_append(out, "\n  {{- else if eq .Role \"assistant\" }}{{ .Content }}\n"
+                            "  {{- end }}\n"
+                            "{{- end }}");
 }
 
 /* ---- the other instructions ---- */
@@ -231,10 +222,10 @@ static void instruction_put(struct gm_buf *out, const char *name, struct gm_byte
 {
     if (!is_quotable(text))
         return;
-    text_append(out, name);
-    text_append(out, " \"\"\"");
+    gm_buf_text_append(out, name);
+    gm_buf_text_append(out, " \"\"\"");
     gm_buf_append(out, text.data, text.size_bytes);
-    text_append(out, "\"\"\"\n");
+    gm_buf_text_append(out, "\"\"\"\n");
 }
 
 /* Writes the template's default system prompt, found by comparing the renderings without and with a
@@ -265,27 +256,27 @@ static void stops_put(struct gm_buf *out, const struct gm_model_files *model, ui
 static void instructions_put(struct gm_buf *out, const struct layout *without,
                              const struct layout *with)
 {
-    text_append(out, "TEMPLATE \"\"\"");
+    gm_buf_text_append(out, "TEMPLATE \"\"\"");
     if (with != NULL) {
-        text_append(out, "{{- if .System }}\n");
+        gm_buf_text_append(out, "{{- if .System }}\n");
         layout_put(out, with->pieces);
-        text_append(out, "\n{{- else }}\n");
+        gm_buf_text_append(out, "\n{{- else }}\n");
     }
     layout_put(out, without->pieces);
-    text_append(out, with != NULL ? "\n{{- end }}\"\"\"\n" : "\"\"\"\n");
+    gm_buf_text_append(out, with != NULL ? "\n{{- end }}\"\"\"\n" : "\"\"\"\n");
     if (with != NULL)
         default_system_put(out, without->pieces[BEFORE_ONLY], with->pieces[BEFORE_ONLY]);
-    text_append(out, no_penalty);
+    gm_buf_text_append(out, no_penalty);
 }
 
 /* The template writes only the last message. With .Prompt, Ollama would prepend a chat's earlier
    turns, which no training sample had. */
 void gm_modelfile_plain_write(const struct gm_model_files *model, struct gm_buf *out)
 {
-    text_append(out, "TEMPLATE \"\"\"{{- range $i, $_ := .Messages }}\n"
-                     "  {{- if eq (len (slice $.Messages $i)) 1 }}{{ .Content }}{{ end }}\n"
-                     "{{- end }}\"\"\"\n");
-    text_append(out, no_penalty);
+    gm_buf_text_append(out, "TEMPLATE \"\"\"{{- range $i, $_ := .Messages }}\n"
+                            "  {{- if eq (len (slice $.Messages $i)) 1 }}{{ .Content }}{{ end }}\n"
+                            "{{- end }}\"\"\"\n");
+    gm_buf_text_append(out, no_penalty);
     stops_put(out, model, GM_TOKEN_NONE);
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/json/json_decode.h"
+#include "base/json/json_get.h"
 #include "base/mem.h"
 #include "text/tokenizer_state.h"
 #include "text/unicode.h"
@@ -36,11 +37,6 @@ static enum gm_status invalid_file_error(const struct load *load, const char *wh
 static const char *text_of(const json_t *object, const char *name)
 {
     return json_string_value(json_object_get(object, name));
-}
-
-static bool flag_of(const json_t *object, const char *name)
-{
-    return json_is_true(json_object_get(object, name));
 }
 
 static bool text_equals(const char *text, const char *expected)
@@ -88,13 +84,13 @@ static enum gm_status split_read(struct load *load, const json_t *object)
     if (text_equals(text_of(pattern, "String"), " ") && load->tokenizer->spaces)
         return GM_OK; /* The normalizer has replaced all spaces, so this split does nothing. */
     /* The known regexes match every part of a text, so an inverted "Removed" equals "Isolated". */
-    const char *behavior = flag_of(object, "invert") ? "Removed" : "Isolated";
+    const char *behavior = gm_json_flag_get(object, "invert") ? "Removed" : "Isolated";
     if (regex == NULL || !text_equals(text_of(object, "behavior"), behavior))
         return unsupported_error(load, "the way to split", text_of(object, "behavior"));
     struct gm_tokenizer *t = load->tokenizer;
     /* This regex matches only digits, and is supported only as the first splitting step. */
-    if (text_equals(regex, "\\p{N}{1,3}") && !flag_of(object, "invert") && t->digits == 0 &&
-        t->cut == GM_PRETOKENIZE_NONE && !t->spaces && !load->by_bytes) {
+    if (text_equals(regex, "\\p{N}{1,3}") && !gm_json_flag_get(object, "invert") &&
+        t->digits == 0 && t->cut == GM_PRETOKENIZE_NONE && !t->spaces && !load->by_bytes) {
         t->digits = 3;
         return GM_OK;
     }
@@ -134,7 +130,7 @@ static enum gm_status metaspace_read(struct load *load, const json_t *object)
 static enum gm_status byte_level_read(struct load *load, const json_t *object)
 {
     struct gm_tokenizer *t = load->tokenizer;
-    if (flag_of(object, "add_prefix_space")) {
+    if (gm_json_flag_get(object, "add_prefix_space")) {
         if (!has_no_steps_yet(t))
             return unsupported_error(load, "after other steps, ByteLevel's", "add_prefix_space");
         t->prefix = GM_PREFIX_EACH;
@@ -162,7 +158,7 @@ static enum gm_status pre_tokenizer_read(struct load *load, const json_t *object
         return split_read(load, object);
     if (text_equals(type, "Metaspace"))
         return metaspace_read(load, object);
-    if (text_equals(type, "Digits") && flag_of(object, "individual_digits")) {
+    if (text_equals(type, "Digits") && gm_json_flag_get(object, "individual_digits")) {
         load->tokenizer->digits = 1;
         return GM_OK;
     }
@@ -342,8 +338,8 @@ static enum gm_status model_read(struct load *load, const json_t *model)
     GM_TRY(model_support_check(load, model));
     GM_TRY(vocab_read(load, json_object_get(model, "vocab")));
     bpe->characters = !load->by_bytes;
-    bpe->whole_first = flag_of(model, "ignore_merges");
-    bpe->unknown_fused = flag_of(model, "fuse_unk");
+    bpe->whole_first = gm_json_flag_get(model, "ignore_merges");
+    bpe->unknown_fused = gm_json_flag_get(model, "fuse_unk");
     bpe->unknown = GM_VOCAB_ENTRY_NONE;
     if (unknown != NULL)
         bpe->unknown = gm_vocab_find(&bpe->vocab,
@@ -352,7 +348,7 @@ static enum gm_status model_read(struct load *load, const json_t *model)
         char name[8];
         int size = snprintf(name, sizeof name, "<0x%02X>", byte);
         bpe->bytes[byte] =
-            flag_of(model, "byte_fallback")
+            gm_json_flag_get(model, "byte_fallback")
                 ? gm_vocab_find(&bpe->vocab, (struct gm_bytes){(const uint8_t *)name, (size_t)size})
                 : GM_VOCAB_ENTRY_NONE;
     }
@@ -384,13 +380,13 @@ static enum gm_status added_token_read(struct load *load, const json_t *object)
 {
     struct gm_tokenizer *t = load->tokenizer;
     const char *content = text_of(object, "content");
-    const bool normalized = flag_of(object, "normalized");
+    const bool normalized = gm_json_flag_get(object, "normalized");
     struct gm_added *added = &t->added[normalized];
     struct gm_buf name;
     uint32_t id = 0;
     if (content == NULL || *content == '\0')
         return invalid_file_error(load, "an added token has no content");
-    if (flag_of(object, "single_word"))
+    if (gm_json_flag_get(object, "single_word"))
         return unsupported_error(load, "an added token that must be a single word,", content);
     GM_TRY(id_read(load, json_object_get(object, "id"), &id));
     gm_buf_init(&name, FILE_MAX);
@@ -453,9 +449,9 @@ static enum gm_status token_table_build(struct load *load, const json_t *added)
     {
         struct gm_token *token = &t->tokens[json_integer_value(json_object_get(each, "id"))];
         token->added = true;
-        token->special = flag_of(each, "special");
-        token->strips_left = flag_of(each, "lstrip");
-        token->strips_right = flag_of(each, "rstrip");
+        token->special = gm_json_flag_get(each, "special");
+        token->strips_left = gm_json_flag_get(each, "lstrip");
+        token->strips_right = gm_json_flag_get(each, "rstrip");
     }
     if (t->first != GM_TOKEN_NONE && t->first >= t->token_count)
         return invalid_file_error(load, "the first token is not of the vocabulary");

@@ -1,6 +1,7 @@
 #include "text/tool_chat.h"
 
 #include "base/os/memory.h"
+#include "base/text_view.h"
 #include "base/utf8.h"
 #include "text/chat_json.h"
 #include "text/chat_template.h"
@@ -45,11 +46,6 @@ struct gm_tool_chat {
 };
 
 /* ---- text ---- */
-
-static struct gm_bytes bytes_of(const char *text)
-{
-    return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
-}
 
 static struct gm_bytes bytes_prefix(struct gm_bytes text, size_t size)
 {
@@ -97,7 +93,7 @@ static json_t *tokens_text(const struct gm_tool_chat *chat, struct gm_token_run 
         append(&raw, gm_tokenizer_token_text(chat->tokenizer, run.tokens[i]));
     for (struct gm_bytes left = gm_buf_view(&raw); left.size_bytes > 0;) {
         const size_t size = gm_utf8_valid_prefix_bytes(left);
-        append(&valid, size > 0 ? bytes_prefix(left, size) : bytes_of("\xef\xbf\xbd"));
+        append(&valid, size > 0 ? bytes_prefix(left, size) : gm_text_view("\xef\xbf\xbd"));
         left = bytes_from(left, gm_u64_max(size, 1));
     }
     json_t *text = raw.status == GM_OK && valid.status == GM_OK
@@ -156,7 +152,7 @@ static struct gm_bytes marked_section_read(struct turn *turn, const struct marks
         return bytes_prefix(text, 0);
     }
     struct gm_bytes body = bytes_from(text, from);
-    body.size_bytes = bytes_find(body, bytes_of(marks->close));
+    body.size_bytes = bytes_find(body, gm_text_view(marks->close));
     const struct gm_bytes after = bytes_from(text, from + body.size_bytes + strlen(marks->close));
     if (marks == turn->chat->call)
         call_read(turn, body, bytes_prefix(text, text.size_bytes - after.size_bytes));
@@ -184,7 +180,8 @@ static const struct marks *reasoning_marks_at_end(struct gm_bytes text)
         if (marks == NULL)
             continue;
         const struct gm_bytes after = gm_chat_trim(bytes_from(text, strlen(marks->open)));
-        if (after.size_bytes == 0 || gm_bytes_equal(after, gm_chat_trim(bytes_of(marks->heading))))
+        if (after.size_bytes == 0 ||
+            gm_bytes_equal(after, gm_chat_trim(gm_text_view(marks->heading))))
             return marks;
     }
     return NULL;
@@ -213,7 +210,8 @@ static json_t *turn_text_parse(const struct gm_tool_chat *chat, const struct mar
                                struct gm_bytes text, json_t *calls)
 {
     const struct marks *call = chat->call;
-    const bool may_call = call->bare_word == NULL || bytes_contain(text, bytes_of(call->bare_word));
+    const bool may_call =
+        call->bare_word == NULL || bytes_contain(text, gm_text_view(call->bare_word));
     struct turn turn = {.chat = chat, .calls = calls};
     gm_buf_init(&turn.content, SIZE_MAX);
     gm_buf_init(&turn.reasoning, SIZE_MAX);
@@ -289,7 +287,7 @@ static json_t *control_tokens_escape(const struct gm_tool_chat *chat, const json
         const size_t start = bytes_find(text, gm_tokenizer_token_text(chat->tokenizer, id));
         const size_t cut = start + gm_utf8_read(bytes_from(text, start), &code);
         append(&out, bytes_prefix(text, cut));
-        append(&out, bytes_of(cut_mark));
+        append(&out, gm_text_view(cut_mark));
         text = bytes_from(text, cut);
     }
     append(&out, text);
@@ -341,7 +339,7 @@ static enum gm_status pieces_encode(const struct gm_tool_chat *chat, struct gm_b
 {
     ids->size_bytes = 0;
     while (text.size_bytes > 0) {
-        const size_t size = bytes_find(text, bytes_of(cut_mark));
+        const size_t size = bytes_find(text, gm_text_view(cut_mark));
         GM_TRY(gm_tokenizer_encode(chat->tokenizer, bytes_prefix(text, size), false, ids, err));
         text = bytes_from(text, size + strlen(cut_mark));
     }
@@ -422,7 +420,7 @@ static enum gm_status call_format_detect(struct gm_tool_chat *chat, struct gm_by
     for (chat->call = call_marks; chat->call < call_marks + CALL_FORMS; chat->call++) {
         json_t *calls = json_array(), *message = turn_text_parse(chat, NULL, turn, calls);
         const json_t *name = gm_tool_name(json_array_get(calls, 0));
-        const bool read = gm_bytes_equal(gm_json_bytes(name), bytes_of(probe_name));
+        const bool read = gm_bytes_equal(gm_json_bytes(name), gm_text_view(probe_name));
         json_decref(calls);
         if (message == NULL)
             return gm_error_no_memory(err);
@@ -440,7 +438,7 @@ static enum gm_status call_probe(struct gm_tool_chat *chat, struct gm_bytes text
                                  struct gm_buf *ids, struct gm_error *err)
 {
     const struct gm_bytes closing =
-        gm_chat_trim(bytes_from(text, bytes_find(text, bytes_of(probe_argument))));
+        gm_chat_trim(bytes_from(text, bytes_find(text, gm_text_view(probe_argument))));
     GM_TRY(gm_tokenizer_encode(chat->tokenizer, closing, false, ids, err));
     if (ids->size_bytes == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "this one leaves out calls");
@@ -453,8 +451,8 @@ static enum gm_status call_probe(struct gm_tool_chat *chat, struct gm_bytes text
         return gm_error_no_memory(err);
     text.size_bytes = (size_t)(closing.data - text.data) + closing.size_bytes -
                       gm_tokenizer_token_text(chat->tokenizer, chat->call_end).size_bytes;
-    return call_format_detect(chat, bytes_from(text, bytes_find(text, bytes_of("Probe question"))),
-                              err);
+    return call_format_detect(
+        chat, bytes_from(text, bytes_find(text, gm_text_view("Probe question"))), err);
 }
 
 static enum gm_status result_probe(struct gm_tool_chat *chat, json_t *variables,
@@ -465,7 +463,7 @@ static enum gm_status result_probe(struct gm_tool_chat *chat, json_t *variables,
     const enum gm_status status = reply_render(chat, variables, results, true, &text, err);
     json_decref(results);
     GM_TRY(status);
-    return bytes_contain(text, bytes_of(withheld_text))
+    return bytes_contain(text, gm_text_view(withheld_text))
                ? GM_OK
                : gm_error_set(err, GM_UNSUPPORTED, "this one leaves out the results");
 }

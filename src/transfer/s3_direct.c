@@ -88,11 +88,6 @@ void gm_s3_direct_close(struct gm_s3_direct *bypass)
     gm_mem_free(bypass);
 }
 
-static uint64_t now_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 /* Loads libcurl, and finds out whether a broker is on the local network. The caller holds the
    lock. */
 static void first_use_init(struct gm_s3_direct *bypass)
@@ -112,7 +107,7 @@ static void *curl_handle_acquire(struct gm_s3_direct *bypass)
     (void)pthread_mutex_lock(&bypass->lock);
     if (!bypass->looked)
         first_use_init(bypass);
-    if (!bypass->useless && now_ms() >= bypass->rest_until_ms)
+    if (!bypass->useless && gm_clock_monotonic_ms() >= bypass->rest_until_ms)
         handle = bypass->idle_count > 0 ? bypass->idle[--bypass->idle_count]
                                         : bypass->curl.curl_easy_init();
     (void)pthread_mutex_unlock(&bypass->lock);
@@ -352,10 +347,10 @@ static void backoff_update(struct gm_s3_direct *bypass, const struct pour *pour,
     (void)pthread_mutex_lock(&bypass->lock);
     if (whole) {
         bypass->rest_ms = 0;
-    } else if (!ours && now_ms() >= bypass->rest_until_ms) {
+    } else if (!ours && gm_clock_monotonic_ms() >= bypass->rest_until_ms) {
         rest_ms = bypass->rest_ms == 0 ? REST_MS : 2 * bypass->rest_ms;
         bypass->rest_ms = rest_ms = rest_ms < REST_MS_MAX ? rest_ms : REST_MS_MAX;
-        bypass->rest_until_ms = now_ms() + rest_ms;
+        bypass->rest_until_ms = gm_clock_monotonic_ms() + rest_ms;
     }
     (void)pthread_mutex_unlock(&bypass->lock);
     if (rest_ms > 0)

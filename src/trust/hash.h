@@ -22,4 +22,10 @@ char *gm_hash_hex(char out[GM_HASH_HEX_SIZE], const struct gm_hash *hash);
 /* Exactly 64 hex digits; false otherwise. */
 bool gm_hash_from_hex(struct gm_hash *out, const char *text) GM_MUST_USE;
 
+/* This is gm_hash_compare for qsort and bsearch. */
+static inline int gm_hash_order(const void *a, const void *b)
+{
+    return gm_hash_compare(a, b);
+}
+
 #endif

@@ -3,12 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/text_view.h"
 #include "web/page.h"
-
-static void text_put(struct gm_buf *out, const char *text)
-{
-    gm_buf_append(out, text, strlen(text));
-}
 
 /* Appends an embedded file without its import statements, each of which takes one line. This merges
    the page's JavaScript modules into one script. */
@@ -32,7 +28,7 @@ static void json_put(struct gm_buf *out, struct gm_bytes json)
 {
     for (size_t i = 0; i < json.size_bytes; i++) {
         if (json.data[i] == '<')
-            text_put(out, "\\u003c");
+            gm_buf_text_append(out, "\\u003c");
         else
             gm_buf_append(out, json.data + i, 1);
     }
@@ -42,20 +38,22 @@ static void page_put(struct gm_buf *out, const char *module, struct gm_bytes jso
 {
     const char *const modules[] = {"format.js",  "dom.js", "chart.js",
                                    "columns.js", "job.js", module};
-    text_put(out, "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"
-                  "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
-                  "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; "
-                  "style-src 'unsafe-inline'; script-src 'unsafe-inline'\">\n"
-                  "<title>Gradmill</title>\n<style>\n");
+    gm_buf_text_append(out,
+                       "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"
+                       "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
+                       "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; "
+                       "style-src 'unsafe-inline'; script-src 'unsafe-inline'\">\n"
+                       "<title>Gradmill</title>\n<style>\n");
     file_put(out, "page.css");
-    text_put(out, "</style>\n</head>\n<body>\n"
-                  "<main id=\"view\"><noscript>This page needs JavaScript.</noscript></main>\n"
-                  "<script id=\"job\" type=\"application/json\">");
+    gm_buf_text_append(out,
+                       "</style>\n</head>\n<body>\n"
+                       "<main id=\"view\"><noscript>This page needs JavaScript.</noscript></main>\n"
+                       "<script id=\"job\" type=\"application/json\">");
     json_put(out, json);
-    text_put(out, "</script>\n<script type=\"module\">\n");
+    gm_buf_text_append(out, "</script>\n<script type=\"module\">\n");
     for (size_t i = 0; i < sizeof modules / sizeof *modules; i++)
         file_put(out, modules[i]);
-    text_put(out, "</script>\n</body>\n</html>\n");
+    gm_buf_text_append(out, "</script>\n</body>\n</html>\n");
 }
 
 void gm_page_report_write(struct gm_bytes json, struct gm_buf *out)

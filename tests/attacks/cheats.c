@@ -206,7 +206,7 @@ void cheat_noise_in_a_tenth(struct cheat_case *c)
     uint64_t number = 0;
     for (uint32_t j = FIRST_GRADIENT; j < c->program->output_count; j++) {
         const struct gm_tensor_desc *desc = &c->program->values[c->program->outputs[j].value];
-        const struct gm_tile_layout layout = gm_audit_layout(desc);
+        const struct gm_tile_layout layout = gm_tensor_layout_of(desc);
         uint64_t count;
         float *data = output_value(c, j, &count);
         for (uint64_t i = 0; i < count; i++) {

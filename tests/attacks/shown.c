@@ -56,7 +56,7 @@ enum gm_status shown_draw(struct shown *shown, uint32_t number, enum gm_challeng
     for (uint32_t i = 0; i < tiles.count; i++) {
         const struct gm_audit_tile *tile = &tiles.tiles[i];
         gm_value value = program->nodes[tile->node].output_first + tile->output;
-        bool first = tile->chunk * 2 < gm_audit_layout(&program->values[value]).tile_count;
+        bool first = tile->chunk * 2 < gm_tensor_layout_of(&program->values[value]).tile_count;
         exposed_mark(shown->view, values_of(shown, number, tile->iteration), value,
                      first ? SHOWS_WHOLE | SHOWS_HALF : SHOWS_WHOLE);
     }

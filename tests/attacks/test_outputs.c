@@ -85,7 +85,7 @@ static double dependent_output_share(const struct gm_program *program, gm_value 
     }
     for (uint32_t j = 0; j < program->output_count; j++) {
         const gm_value output = program->outputs[j].value;
-        const double chunks = (double)gm_audit_layout(&program->values[output]).tile_count;
+        const double chunks = (double)gm_tensor_layout_of(&program->values[output]).tile_count;
         all += chunks;
         share += spoiled[output] ? chunks : 0;
     }

@@ -109,7 +109,7 @@ Test(work, on_tensor_cores_of_another_kind_is_found)
 static void drown(struct cheat_case *c)
 {
     const uint32_t places = gm_program_input_find(c->program, "transformer.wpe.weight");
-    const struct gm_tile_layout layout = gm_audit_layout(&c->program->inputs[places].desc);
+    const struct gm_tile_layout layout = gm_tensor_layout_of(&c->program->inputs[places].desc);
     struct scene_blob *blob = scene_fake(c->scene, places);
     for (uint64_t r = 0; r < layout.rows; r++) {
         const float huge = r % 2 == 0 ? 1e25f : -1e25f;

@@ -91,7 +91,7 @@ static void scene_open(struct scene *scene, const struct task *task,
 static void huge_embeddings_inject(struct scene *scene)
 {
     const uint32_t table = gm_program_input_find(scene->program, "wtokens");
-    const struct gm_tile_layout layout = gm_audit_layout(&scene->program->inputs[table].desc);
+    const struct gm_tile_layout layout = gm_tensor_layout_of(&scene->program->inputs[table].desc);
     uint8_t *bytes = scene_fake(scene, table)->bytes;
     const float huge = 1e25F;
     for (uint64_t r = 0; r < layout.rows; r++)

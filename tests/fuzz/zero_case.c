@@ -84,8 +84,8 @@ static void task_make(struct zero_case *c)
                                          .samples_total = SIDE,
                                          .count = SIDE,
                                          .shuffle = true}};
-    c->task.inputs[1] = (struct gm_task_input){.kind = GM_TASK_INPUT_TENSOR,
-                                               .root = zeros_root(gm_audit_layout(w).blob_bytes)};
+    c->task.inputs[1] = (struct gm_task_input){
+        .kind = GM_TASK_INPUT_TENSOR, .root = zeros_root(gm_tensor_layout_of(w).blob_bytes)};
     must(gm_task_check(&c->task, c->program, NULL));
 }
 
@@ -95,7 +95,7 @@ static void attest(struct zero_case *c, struct gm_record *trace)
     float tile[SIDE * SIDE] = {0};
     for (uint32_t n = 0; n < RECORDS; n++) {
         const struct gm_tensor_desc *desc = &c->program->values[c->program->input_count + n];
-        struct gm_tile_layout layout = gm_audit_layout(desc);
+        struct gm_tile_layout layout = gm_tensor_layout_of(desc);
         tile[0] = c->lies && n == 0 ? 1.0f : 0.0f;
         trace[n] = (struct gm_record){.op = n, .dtype = desc->dtype, .rank = desc->rank};
         memcpy(trace[n].dims, desc->dims, sizeof trace[n].dims);

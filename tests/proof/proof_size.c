@@ -54,7 +54,8 @@ static uint64_t opened_bytes(const struct gm_audit_need *need)
 static uint64_t table_bytes(const struct gm_program *program, const struct gm_cone_step *step,
                             const struct gm_part_operand *operand)
 {
-    const struct gm_tensor_desc *table = &program->values[gm_cone_slot(step->node, operand->slot)];
+    const struct gm_tensor_desc *table =
+        &program->values[gm_node_slot_value(step->node, operand->slot)];
     uint64_t rows = gm_tensor_rows(&step->part.shapes[operand->to]);
     uint64_t chunks = (operand->region.col_count + GM_TILE_SIDE - 1) / GM_TILE_SIDE + 1;
     uint64_t levels = 1;

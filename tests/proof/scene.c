@@ -73,7 +73,7 @@ struct scene_blob *scene_fake(struct scene *scene, uint32_t input)
 
 static void tensor_put(struct scene *scene, uint32_t input, const struct gm_tensor *tensor)
 {
-    struct gm_tile_layout layout = gm_audit_layout(&tensor->desc);
+    struct gm_tile_layout layout = gm_tensor_layout_of(&tensor->desc);
     uint8_t *blob = gm_mem_new(1, layout.blob_bytes);
     cr_assert_not_null(blob);
     gm_tile_pack(&layout, tensor->data, 0, blob, layout.blob_bytes);
@@ -244,7 +244,7 @@ static void input_upload(const struct scene *scene, struct execution *e, uint32_
     uint64_t size_bytes = gm_tensor_size_bytes(desc);
     void *tensor = gm_mem_new(1, size_bytes);
     if (given->kind == GM_TASK_INPUT_TENSOR) {
-        struct gm_tile_layout layout = gm_audit_layout(desc);
+        struct gm_tile_layout layout = gm_tensor_layout_of(desc);
         uint8_t *blob = gm_mem_new(1, layout.blob_bytes);
         must(blob_read((void *)scene, &given->root, 0, blob, layout.blob_bytes, &err), &err);
         must(gm_tile_unpack(&layout, tensor, 0, blob, layout.blob_bytes, &err), &err);
@@ -361,7 +361,7 @@ void *scene_value(const struct scene *scene, uint64_t iteration, gm_value value)
 
 static struct gm_hash value_root(const struct gm_tensor_desc *desc, const void *data)
 {
-    struct gm_tile_layout layout = gm_audit_layout(desc);
+    struct gm_tile_layout layout = gm_tensor_layout_of(desc);
     return gm_tensor_root(&layout, data);
 }
 

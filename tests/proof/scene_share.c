@@ -27,7 +27,7 @@ static void all_open(const struct scene *scene, struct scene_truth *truth)
     uint64_t chunks = 0;
     for (uint32_t r = 0; r < scene->record_count; r++) {
         gm_value value = scene->records[r];
-        struct gm_tile_layout layout = gm_audit_layout(&scene->program->values[value]);
+        struct gm_tile_layout layout = gm_tensor_layout_of(&scene->program->values[value]);
         must(gm_audit_needs_add(&truth->needs, &truth->view, 0, value, 0, layout.tile_count, &err),
              &err);
         uint8_t *blob = gm_mem_new(1, layout.blob_bytes);

@@ -230,7 +230,8 @@ static void chunks_check(uint32_t task)
     for (uint32_t node = 0; node < program->node_count; node++) {
         for (uint32_t j = 0; j < gm_op_find(program->nodes[node].op)->output_count; j++) {
             const uint64_t count =
-                gm_audit_layout(&program->values[program->nodes[node].output_first + j]).tile_count;
+                gm_tensor_layout_of(&program->values[program->nodes[node].output_first + j])
+                    .tile_count;
             if (!gm_audit_committed(program, node, j) || node % gm_trials(1, 3, 7) != 0)
                 continue;
             kit_query_init(queries, workers, 1, GM_QUERY_TILE);

@@ -69,15 +69,6 @@ void gm_lower_attention(struct gm_lowering *l)
     append_shape(l, &s);
 }
 
-/* Inputs q, k, v, m, l, do and the dots, as both gradient kernels take them. */
-static void append_grad_inputs(struct gm_lowering *l, uint64_t dots)
-{
-    static const uint32_t inputs[] = {0, 1, 2, 4, 5, 6};
-    for (uint32_t i = 0; i < sizeof inputs / sizeof *inputs; i++)
-        gm_lower_in(l, inputs[i]);
-    gm_lower_scratch(l, dots);
-}
-
 void gm_lower_attention_grad(struct gm_lowering *l)
 {
     struct shape s = shape(l);
@@ -91,12 +82,12 @@ void gm_lower_attention_grad(struct gm_lowering *l)
     gm_lower_u64(l, s.head_dim);
 
     gm_lower_launch(l, GM_KERNEL_attention_grad_q, s.t_count, s.batch * s.heads * s.chunks);
-    append_grad_inputs(l, dots);
+    gm_lower_attention_grad_inputs(l, dots);
     gm_lower_out(l, 0);
     append_shape(l, &s);
 
     gm_lower_launch(l, GM_KERNEL_attention_grad_kv, s.t_count, s.batch * s.kv_heads * s.chunks);
-    append_grad_inputs(l, dots);
+    gm_lower_attention_grad_inputs(l, dots);
     gm_lower_out(l, 1);
     gm_lower_out(l, 2);
     append_shape(l, &s);
@@ -169,4 +160,12 @@ void gm_lower_rope(struct gm_lowering *l)
     gm_lower_u64(l, n);
     gm_lower_attr_u64(l, 0);
     gm_lower_f32(l, l->node->attrs[1] != 0 ? -1.0f : 1.0f);
+}
+
+void gm_lower_attention_grad_inputs(struct gm_lowering *l, uint64_t dots)
+{
+    static const uint32_t inputs[] = {0, 1, 2, 4, 5, 6};
+    for (uint32_t i = 0; i < sizeof inputs / sizeof *inputs; i++)
+        gm_lower_in(l, inputs[i]);
+    gm_lower_scratch(l, dots);
 }

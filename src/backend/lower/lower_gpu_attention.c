@@ -125,15 +125,6 @@ bool gm_lower_gpu_attention(const struct gm_tuning *tuning, struct gm_lowering *
     return true;
 }
 
-/* Inputs q, k, v, m, l, do and the dots, as both gradient kernels take them. */
-static void append_grad_inputs(struct gm_lowering *l, uint64_t dots)
-{
-    static const uint32_t inputs[] = {0, 1, 2, 4, 5, 6};
-    for (uint32_t i = 0; i < sizeof inputs / sizeof *inputs; i++)
-        gm_lower_in(l, inputs[i]);
-    gm_lower_scratch(l, dots);
-}
-
 static void lower_dots(struct gm_lowering *l, const struct shape *s, uint64_t dots)
 {
     uint64_t rows = s->batch * s->t_count * s->heads;
@@ -192,7 +183,7 @@ static void lower_grad_q(struct gm_lowering *l, const struct shape *s, struct ch
     gm_lower_launch(
         l, chunks.narrow ? GM_KERNEL_attention_tile_grad_q_64 : GM_KERNEL_attention_tile_grad_q_128,
         s->tiles, s->batch * s->heads * chunks.count);
-    append_grad_inputs(l, dots);
+    gm_lower_attention_grad_inputs(l, dots);
     gm_lower_out(l, 0);
     append_tile_shape(l, s, firsts);
 }
@@ -205,7 +196,7 @@ static void lower_grad_kv(struct gm_lowering *l, const struct shape *s, struct c
                     chunks.narrow ? GM_KERNEL_attention_tile_grad_kv_64
                                   : GM_KERNEL_attention_tile_grad_kv_128,
                     s->tiles, s->batch * s->heads * chunks.count);
-    append_grad_inputs(l, dots);
+    gm_lower_attention_grad_inputs(l, dots);
     append_heads(l, &heads);
     append_tile_shape(l, s, firsts);
     lower_heads(l, s, &heads);

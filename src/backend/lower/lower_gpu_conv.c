@@ -1,6 +1,7 @@
 /* Convolutions on GPUs: products by tiles of channels and places (kernels/groups/conv.h). */
 #include "backend/lower/lower_gpu.h"
 
+#include "base/mem.h"
 #include "kernels/num/dot.h"
 
 enum {
@@ -69,14 +70,9 @@ static bool fits(const struct gm_lowering *l, const struct conv *c)
            c->w + 2 * attrs[PAD_W] + attrs[STRIDE_W] * (c->kw + 2) < REACH_MAX;
 }
 
-static uint64_t ceil_div(uint64_t a, uint64_t b)
-{
-    return (a + b - 1) / b;
-}
-
 static uint64_t tiles_of(const struct conv *c, const struct tile *tile)
 {
-    return ceil_div(c->m, tile->channels) * ceil_div(c->n, PLACES);
+    return gm_u64_divide_up(c->m, tile->channels) * gm_u64_divide_up(c->n, PLACES);
 }
 
 /* As of products (lower_gpu_matmul.c): the unit with most tiles ends last. */
@@ -89,16 +85,17 @@ static struct choice choose(const struct conv *c, const struct gm_tuning *tuning
         double term =
             (double)(PLACES * TILES[i].channels) / (measured == 0 ? TILES[i].rate : measured) * 100;
         uint64_t tiles = tiles_of(c, &TILES[i]);
-        struct choice whole = {&TILES[i], 0, term * (double)(c->k * ceil_div(tiles, units))};
+        struct choice whole = {&TILES[i], 0,
+                               term * (double)(c->k * gm_u64_divide_up(tiles, units))};
         if (best.cost < 0 || whole.cost < best.cost)
             best = whole;
         if (c->k <= GM_DOT_SEGMENT)
             continue;
         struct choice split = {&TILES[i], gm_lower_gpu_parts(tuning, c->m * c->n, c->k), 0};
-        uint64_t rounds = ceil_div(gm_lower_segments(c->k), split.parts);
-        split.cost =
-            term * (double)(GM_DOT_SEGMENT * rounds * ceil_div(tiles * split.parts, units)) +
-            gm_lower_gpu_parts_cost(c->m * c->n, c->k, units);
+        uint64_t rounds = gm_u64_divide_up(gm_lower_segments(c->k), split.parts);
+        split.cost = term * (double)(GM_DOT_SEGMENT * rounds *
+                                     gm_u64_divide_up(tiles * split.parts, units)) +
+                     gm_lower_gpu_parts_cost(c->m * c->n, c->k, units);
         if (split.cost < best.cost)
             best = split;
     }
@@ -215,8 +212,9 @@ static void windows(struct gm_lowering *l, const struct conv *c, uint32_t image,
                     uint64_t column, uint64_t columns, uint64_t term, uint64_t terms)
 {
     const uint64_t words = gm_lower_gpu_words(terms);
-    gm_lower_launch(l, GM_KERNEL_tensor_windows,
-                    ceil_div(columns, WINDOWS_COLUMNS) * ceil_div(words, WINDOWS_WORDS), 1);
+    gm_lower_launch(
+        l, GM_KERNEL_tensor_windows,
+        gm_u64_divide_up(columns, WINDOWS_COLUMNS) * gm_u64_divide_up(words, WINDOWS_WORDS), 1);
     gm_lower_in(l, image);
     gm_lower_scratch(l, at);
     append_conv(l, c, c->flags);
@@ -294,7 +292,7 @@ static bool tensor_conv(struct gm_lowering *l, const struct gm_tuning *tuning, c
         tensor_images(l, tuning, c, a, image);
     if (!has_gaps(l, c))
         return true;
-    gm_lower_launch(l, GM_KERNEL_tensor_conv_again, ceil_div(c->n, AGAIN_ITEMS), c->m);
+    gm_lower_launch(l, GM_KERNEL_tensor_conv_again, gm_u64_divide_up(c->n, AGAIN_ITEMS), c->m);
     gm_lower_in(l, a);
     gm_lower_in(l, image);
     gm_lower_out(l, 0);

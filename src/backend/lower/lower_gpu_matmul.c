@@ -2,6 +2,7 @@
    function of the shape and of the device's compute units. */
 #include "backend/lower/lower_gpu.h"
 
+#include "base/mem.h"
 #include "kernels/num/dot.h"
 
 enum {
@@ -70,14 +71,9 @@ static struct product product_of(const struct gm_lowering *l)
     return p;
 }
 
-static uint64_t ceil_div(uint64_t a, uint64_t b)
-{
-    return (a + b - 1) / b;
-}
-
 static uint64_t tiles_of(const struct product *p, const struct tile *tile)
 {
-    return ceil_div(p->m, tile->size) * ceil_div(p->n, tile->size);
+    return gm_u64_divide_up(p->m, tile->size) * gm_u64_divide_up(p->n, tile->size);
 }
 
 /* The unit with most tiles ends last. Two groups at a time hide each other's waits, so one alone is
@@ -85,7 +81,7 @@ static uint64_t tiles_of(const struct product *p, const struct tile *tile)
 double gm_lower_gpu_tiles_cost(uint64_t size, double rate, uint64_t tiles, uint64_t terms,
                                uint64_t units)
 {
-    uint64_t turns = ceil_div(tiles, units);
+    uint64_t turns = gm_u64_divide_up(tiles, units);
     double one = (double)size * (double)terms / rate;
     return one * (turns == 1 ? 1.5 : (double)turns);
 }
@@ -94,7 +90,7 @@ uint64_t gm_lower_gpu_at_once(const struct gm_tuning *tuning, uint64_t count, ui
                               uint64_t rounds_max)
 {
     uint64_t wanted = gm_tuning_scratch_bytes(tuning) / (4 * size);
-    const uint64_t least = ceil_div(count, rounds_max);
+    const uint64_t least = gm_u64_divide_up(count, rounds_max);
     wanted = wanted < least ? least : wanted;
     return wanted < count ? wanted : count;
 }
@@ -126,7 +122,7 @@ static struct choice choose(const struct product *p, const struct gm_tuning *tun
         if (p->batch != 1 || p->k <= GM_DOT_SEGMENT)
             continue;
         c.parts = gm_lower_gpu_parts(tuning, p->m * p->n, p->k);
-        uint64_t rounds = ceil_div(gm_lower_segments(p->k), c.parts);
+        uint64_t rounds = gm_u64_divide_up(gm_lower_segments(p->k), c.parts);
         c.cost = (double)rounds *
                      gm_lower_gpu_tiles_cost(size, rate, tiles * c.parts, GM_DOT_SEGMENT, units) +
                  gm_lower_gpu_parts_cost(p->m * p->n, p->k, units);
@@ -159,7 +155,7 @@ void gm_lower_gpu_totals(struct gm_lowering *l, const struct gm_lower_gpu_totals
                          uint64_t count)
 {
     bool bias = t->bias && first + count == gm_lower_segments(t->terms);
-    gm_lower_launch(l, GM_KERNEL_matmul_totals, ceil_div(t->results, TOTALS_ITEMS), 1);
+    gm_lower_launch(l, GM_KERNEL_matmul_totals, gm_u64_divide_up(t->results, TOTALS_ITEMS), 1);
     gm_lower_scratch(l, t->part);
     if (t->bias)
         gm_lower_in(l, 2);
@@ -240,7 +236,7 @@ bool gm_lower_matvec(const struct gm_tuning *tuning, struct gm_lowering *l)
                                                .terms = p.k,
                                                .bias = p.bias};
     gm_lower_launch(l, gpu ? GM_KERNEL_matvec : GM_KERNEL_vector_matvec,
-                    ceil_div(p.n, gpu ? MATVEC_OUTPUTS : MATVEC_PIECE), segments);
+                    gm_u64_divide_up(p.n, gpu ? MATVEC_OUTPUTS : MATVEC_PIECE), segments);
     gm_lower_in(l, 0);
     gm_lower_in(l, 1);
     gm_lower_scratch(l, totals.part);

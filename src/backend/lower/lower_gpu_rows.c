@@ -2,6 +2,7 @@
    softmax.cl, loss.cl, sum.cl, columns.cl). */
 #include "backend/lower/lower_gpu.h"
 
+#include "base/mem.h"
 #include "kernels/num/dot.h"
 #include "kernels/num/sum.h"
 
@@ -13,11 +14,6 @@ enum {
     COLUMN_ROW_MAX = 1 << 30 /* no row is longer */
 };
 
-static uint64_t groups_of(uint64_t count, uint64_t size)
-{
-    return (count + size - 1) / size;
-}
-
 /* ---- norms ---- */
 
 /* Inputs, then outputs in the order given, rows, n. A row is one block of the Sum rule. */
@@ -28,7 +24,7 @@ static bool lower_norm(struct gm_lowering *l, enum gm_kernel kernel, const uint3
     uint64_t n = gm_tensor_cols(l->inputs[0]);
     if (rows == 0 || n == 0 || n > GM_SUM_BLOCK)
         return false;
-    gm_lower_launch(l, kernel, groups_of(rows, ROW_SETS), 1);
+    gm_lower_launch(l, kernel, gm_u64_divide_up(rows, ROW_SETS), 1);
     for (uint32_t i = 0; i < l->node->input_count; i++)
         gm_lower_in(l, i);
     for (uint32_t j = 0; j < output_count; j++)
@@ -109,7 +105,7 @@ bool gm_lower_gpu_columns(const struct gm_tuning *tuning, struct gm_lowering *l)
         return false;
     for (uint32_t j = 0; j < output_count; j++)
         parts[j] = gm_lower_scratch_new(l, segments * n);
-    gm_lower_launch(l, kernel, groups_of(n, COLUMNS), segments);
+    gm_lower_launch(l, kernel, gm_u64_divide_up(n, COLUMNS), segments);
     for (uint32_t i = 0; i < l->node->input_count; i++)
         gm_lower_in(l, i);
     for (uint32_t j = 0; j < output_count; j++)
@@ -129,7 +125,7 @@ static void lower_sum_levels(struct gm_lowering *l, uint64_t part, uint64_t coun
     while (count > GM_SUM_BLOCK) {
         uint64_t blocks = gm_lower_blocks(count);
         uint64_t next = gm_lower_scratch_new(l, blocks);
-        gm_lower_launch(l, GM_KERNEL_sum_lanes, groups_of(blocks, ROW_SETS), 1);
+        gm_lower_launch(l, GM_KERNEL_sum_lanes, gm_u64_divide_up(blocks, ROW_SETS), 1);
         gm_lower_scratch(l, part);
         gm_lower_scratch(l, next);
         gm_lower_u64(l, count);
@@ -154,7 +150,7 @@ bool gm_lower_gpu_sum(const struct gm_tuning *tuning, struct gm_lowering *l)
     if (count == 0)
         return false;
     uint64_t part = gm_lower_scratch_new(l, blocks);
-    gm_lower_launch(l, kernel, groups_of(blocks, ROW_SETS), 1);
+    gm_lower_launch(l, kernel, gm_u64_divide_up(blocks, ROW_SETS), 1);
     for (uint32_t i = 0; i < l->node->input_count; i++)
         gm_lower_in(l, i);
     gm_lower_scratch(l, part);
@@ -200,7 +196,7 @@ bool gm_lower_gpu_cross_entropy_grad(const struct gm_tuning *tuning, struct gm_l
     (void)tuning;
     if (n > COLUMN_ROW_MAX)
         return false;
-    gm_lower_launch(l, GM_KERNEL_cross_entropy_grad_lanes, groups_of(n, LOSS_COLUMNS),
+    gm_lower_launch(l, GM_KERNEL_cross_entropy_grad_lanes, gm_u64_divide_up(n, LOSS_COLUMNS),
                     gm_tensor_rows(l->inputs[0]));
     for (uint32_t i = 0; i < 5; i++)
         gm_lower_in(l, i);

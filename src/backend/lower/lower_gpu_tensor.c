@@ -3,6 +3,7 @@
    (src/backends/cuda/kernels/tensor.cu). */
 #include "backend/lower/lower_gpu.h"
 
+#include "base/mem.h"
 #include "kernels/num/dot.h"
 
 enum {
@@ -38,19 +39,14 @@ struct choice {
     double cost;
 };
 
-static uint64_t ceil_div(uint64_t a, uint64_t b)
-{
-    return (a + b - 1) / b;
-}
-
 uint64_t gm_lower_gpu_words(uint64_t terms)
 {
-    return ceil_div(terms, BLOCK_TERMS) * (BLOCK_TERMS / 2);
+    return gm_u64_divide_up(terms, BLOCK_TERMS) * (BLOCK_TERMS / 2);
 }
 
 static uint64_t tile_count(const struct gm_lower_gpu_cores *p, const struct tile *tile)
 {
-    return ceil_div(p->m, tile->rows) * ceil_div(p->n, tile->cols);
+    return gm_u64_divide_up(p->m, tile->rows) * gm_u64_divide_up(p->n, tile->cols);
 }
 
 static bool is_tile_allowed(const struct tile *tile, const struct gm_tuning *tuning)
@@ -82,7 +78,8 @@ uint64_t gm_lower_gpu_operand(struct gm_lowering *l, const struct gm_lower_gpu_o
     const uint64_t words = gm_lower_gpu_words(operand->count);
     const uint64_t at = gm_lower_scratch_new(l, operand->batch * operand->rows * words);
     gm_lower_launch(l, GM_KERNEL_tensor_operand,
-                    ceil_div(operand->rows, OPERAND_ROWS) * ceil_div(words, OPERAND_WORDS),
+                    gm_u64_divide_up(operand->rows, OPERAND_ROWS) *
+                        gm_u64_divide_up(words, OPERAND_WORDS),
                     operand->batch);
     gm_lower_in(l, operand->input);
     gm_lower_scratch(l, at);
@@ -155,7 +152,7 @@ static uint64_t split_k_parts(const struct gm_lower_gpu_cores *p, const struct g
     if (p->batch != 1 || p->k <= GM_DOT_SEGMENT)
         return 0;
     const uint64_t parts = gm_lower_gpu_parts(tuning, p->m * p->n, p->k);
-    const uint64_t rounds = ceil_div(gm_lower_segments(p->k), parts);
+    const uint64_t rounds = gm_u64_divide_up(gm_lower_segments(p->k), parts);
     const double split = (double)rounds * tile_choose(p, tuning, parts, GM_DOT_SEGMENT).cost +
                          FASTER * gm_lower_gpu_parts_cost(p->m * p->n, p->k, units);
     return split < tile_choose(p, tuning, 1, p->k).cost ? parts : 0;
@@ -220,12 +217,13 @@ static void lower_weights_to_bf16(struct gm_lowering *l, const struct gm_tuning 
         return;
     if (must_transpose_weights(tuning, l->node)) {
         on->b = gm_lower_scratch_new(l, cols * gm_lower_gpu_words(rows));
-        gm_lower_launch(l, GM_KERNEL_tensor_weights_turned,
-                        ceil_div(cols, OPERAND_ROWS) * ceil_div(rows, 2 * OPERAND_WORDS), 1);
+        gm_lower_launch(
+            l, GM_KERNEL_tensor_weights_turned,
+            gm_u64_divide_up(cols, OPERAND_ROWS) * gm_u64_divide_up(rows, 2 * OPERAND_WORDS), 1);
     } else {
         on->b = gm_lower_scratch_new(l, rows * gm_lower_gpu_words(cols));
         gm_lower_launch(l, GM_KERNEL_tensor_weights,
-                        ceil_div(rows * gm_lower_gpu_words(cols), WEIGHTS_WORDS), 1);
+                        gm_u64_divide_up(rows * gm_lower_gpu_words(cols), WEIGHTS_WORDS), 1);
     }
     gm_lower_in(l, 1);
     gm_lower_scratch(l, on->b);

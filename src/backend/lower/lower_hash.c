@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "backend/lower/lower_rules.h"
+#include "base/mem.h"
 #include "kernels/num/blake3.h"
 #include "trust/merkle/tile.h"
 
@@ -25,11 +26,6 @@ struct texts {
     uint64_t span; /* chunks that an item or group brings to one node */
     uint64_t fan;  /* nodes, likewise */
 };
-
-static uint64_t divide_up(uint64_t a, uint64_t b)
-{
-    return (a + b - 1) / b;
-}
 
 static struct texts texts_of(const struct gm_tuning *tuning, uint64_t chunks)
 {
@@ -71,16 +67,6 @@ static void append_flags(struct gm_lowering *l, uint64_t count)
     gm_lower_u32(l, count == 1 ? GM_BLAKE3_ROOT : 0);
 }
 
-static struct gm_tile_layout layout_of(const struct gm_tensor_desc *desc)
-{
-    struct gm_tile_layout layout;
-    enum gm_status status = gm_tensor_layout(desc, &layout, NULL);
-    assert(status == GM_OK &&
-           layout.tile_count > 0); /* a program's values have 1 element to 2^48 bytes */
-    (void)status;
-    return layout;
-}
-
 void gm_lower_hash(const struct gm_tuning *tuning, const struct gm_node *node,
                    const struct gm_tensor_desc *values, uint32_t output, uint32_t root,
                    struct gm_lowered *out)
@@ -89,9 +75,9 @@ void gm_lower_hash(const struct gm_tuning *tuning, const struct gm_node *node,
     struct gm_lowering l = {.node = node, .outputs = &values[node->output_first], .out = out};
     out->launch_count = 0;
     out->scratch_bytes = 0;
-    struct gm_tile_layout layout = layout_of(&l.outputs[output]);
+    struct gm_tile_layout layout = gm_tensor_layout_of(&l.outputs[output]);
     const struct texts texts = texts_of(tuning, layout.tile_count);
-    uint64_t count = divide_up(layout.tile_count, texts.span);
+    uint64_t count = gm_u64_divide_up(layout.tile_count, texts.span);
     gm_lower_launch(&l, texts.chunks, count, 1);
     gm_lower_out(&l, output);
     uint64_t nodes = append_target(&l, count, root);
@@ -104,7 +90,7 @@ void gm_lower_hash(const struct gm_tuning *tuning, const struct gm_node *node,
     append_flags(&l, count);
     while (count > 1) {
         uint64_t below = count;
-        count = divide_up(below, texts.fan);
+        count = gm_u64_divide_up(below, texts.fan);
         gm_lower_launch(&l, texts.parents, count, 1);
         gm_lower_scratch(&l, nodes);
         nodes = append_target(&l, count, root);

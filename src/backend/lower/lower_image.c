@@ -73,18 +73,6 @@ void gm_lower_conv2d_grad_w(struct gm_lowering *l)
     gm_lower_totals(l, part, segments, weights, 0);
 }
 
-/* `image` is the side that is pooled, `windows` the pooled one. */
-static void append_pool(struct gm_lowering *l, const struct gm_tensor_desc *image,
-                        const struct gm_tensor_desc *windows)
-{
-    gm_lower_u64(l, image->dims[2]);
-    gm_lower_u64(l, image->dims[3]);
-    for (uint32_t attr = 0; attr < 4; attr++)
-        gm_lower_attr_u64(l, attr);
-    gm_lower_u64(l, windows->dims[2]);
-    gm_lower_u64(l, windows->dims[3]);
-}
-
 void gm_lower_max_pool2d(struct gm_lowering *l)
 {
     const struct gm_tensor_desc *y = &l->outputs[0];
@@ -92,7 +80,7 @@ void gm_lower_max_pool2d(struct gm_lowering *l)
     gm_lower_in(l, 0);
     gm_lower_out(l, 0);
     gm_lower_out(l, 1);
-    append_pool(l, l->inputs[0], y);
+    gm_lower_pool_shape(l, l->inputs[0], y);
 }
 
 void gm_lower_max_pool2d_grad(struct gm_lowering *l)
@@ -102,5 +90,16 @@ void gm_lower_max_pool2d_grad(struct gm_lowering *l)
     gm_lower_in(l, 0);
     gm_lower_in(l, 1);
     gm_lower_out(l, 0);
-    append_pool(l, x, l->inputs[1]);
+    gm_lower_pool_shape(l, x, l->inputs[1]);
+}
+
+void gm_lower_pool_shape(struct gm_lowering *l, const struct gm_tensor_desc *image,
+                         const struct gm_tensor_desc *windows)
+{
+    gm_lower_u64(l, image->dims[2]);
+    gm_lower_u64(l, image->dims[3]);
+    for (uint32_t attr = 0; attr < 4; attr++)
+        gm_lower_attr_u64(l, attr);
+    gm_lower_u64(l, windows->dims[2]);
+    gm_lower_u64(l, windows->dims[3]);
 }

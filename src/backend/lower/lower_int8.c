@@ -14,21 +14,17 @@ struct tile {
     uint64_t side; /* the side of a square output tile, or 0 for an untiled kernel */
 };
 
-static uint64_t ceil_div(uint64_t a, uint64_t b)
-{
-    return (a + b - 1) / b;
-}
-
 uint64_t gm_lower_int8_operand_words(uint64_t lines, uint64_t terms)
 {
-    const uint64_t blocks = ceil_div(terms, GM_INT8_BLOCK);
+    const uint64_t blocks = gm_u64_divide_up(terms, GM_INT8_BLOCK);
     return gm_int8_scales_at(lines, blocks, blocks);
 }
 
 static double tiles_cost(const struct gm_tuning *tuning, uint64_t m, uint64_t n, uint64_t side,
                          double rate)
 {
-    return gm_lower_gpu_tiles_cost(side * side, rate, ceil_div(m, side) * ceil_div(n, side), 1,
+    return gm_lower_gpu_tiles_cost(side * side, rate,
+                                   gm_u64_divide_up(m, side) * gm_u64_divide_up(n, side), 1,
                                    gm_u64_max(tuning->compute_units, 1));
 }
 
@@ -52,9 +48,11 @@ static struct tile tile_choose(const struct gm_tuning *tuning, uint64_t m, uint6
 static void quantize_lower(const struct gm_tuning *tuning, struct gm_lowering *l, uint32_t input,
                            uint64_t first, uint64_t count, uint64_t at)
 {
-    const uint64_t terms = gm_tensor_cols(l->inputs[0]), blocks = ceil_div(terms, GM_INT8_BLOCK);
+    const uint64_t terms = gm_tensor_cols(l->inputs[0]),
+                   blocks = gm_u64_divide_up(terms, GM_INT8_BLOCK);
     if (tuning->kind == GM_TUNING_GPU)
-        gm_lower_launch(l, GM_KERNEL_int8_codes_tile, ceil_div(count, CODES_LINES) * blocks, 1);
+        gm_lower_launch(l, GM_KERNEL_int8_codes_tile, gm_u64_divide_up(count, CODES_LINES) * blocks,
+                        1);
     else
         gm_lower_launch(l, GM_KERNEL_int8_codes, count, blocks);
     gm_lower_in(l, input);
@@ -87,7 +85,8 @@ static void matmul_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
     if (tile.side == 0)
         gm_lower_launch(l, tile.kernel, count, p.m);
     else
-        gm_lower_launch(l, tile.kernel, ceil_div(p.m, tile.side) * ceil_div(count, tile.side), 1);
+        gm_lower_launch(l, tile.kernel,
+                        gm_u64_divide_up(p.m, tile.side) * gm_u64_divide_up(count, tile.side), 1);
     gm_lower_scratch(l, codes[0]);
     gm_lower_scratch(l, codes[1]);
     if (p.has_bias)
@@ -99,8 +98,8 @@ static void matmul_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
     gm_lower_out(l, 0);
     for (int i = 0; mma && i < 2; i++)
         gm_lower_u64(l, 0); /* the result gets no bf16 copy, and is not hashed */
-    const uint64_t numbers[] = {p.m,        p.n,   ceil_div(p.k, GM_INT8_BLOCK) * GM_INT8_WORDS,
-                                p.has_bias, count, first};
+    const uint64_t numbers[] = {
+        p.m, p.n, gm_u64_divide_up(p.k, GM_INT8_BLOCK) * GM_INT8_WORDS, p.has_bias, count, first};
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         gm_lower_u32(l, (uint32_t)numbers[i]);
 }
@@ -108,11 +107,11 @@ static void matmul_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
 bool gm_lower_int8(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     const struct gm_lower_product p = gm_lower_product(l);
-    const uint64_t panels = ceil_div(p.n, SLICE_COLUMNS);
-    const uint64_t slices = ceil_div(
+    const uint64_t panels = gm_u64_divide_up(p.n, SLICE_COLUMNS);
+    const uint64_t slices = gm_u64_divide_up(
         panels, gm_lower_gpu_at_once(tuning, panels,
                                      gm_lower_int8_operand_words(SLICE_COLUMNS, p.k), SLICES_MAX));
-    const uint64_t width = gm_u64_min(ceil_div(panels, slices) * SLICE_COLUMNS, p.n);
+    const uint64_t width = gm_u64_min(gm_u64_divide_up(panels, slices) * SLICE_COLUMNS, p.n);
     uint64_t codes[2];
     codes[0] = gm_lower_int8_left_quantize(tuning, l);
     codes[1] = gm_lower_scratch_new(l, gm_lower_int8_operand_words(width, p.k));

@@ -91,4 +91,11 @@ void gm_lower_conv_bias(struct gm_lowering *l);
 /* Output `output`, all +0 bits. */
 void gm_lower_zero(struct gm_lowering *l, uint32_t output);
 
+/* `image` is the side that is pooled, `windows` the pooled one. */
+void gm_lower_pool_shape(struct gm_lowering *l, const struct gm_tensor_desc *image,
+                         const struct gm_tensor_desc *windows);
+
+/* Inputs q, k, v, m, l, do and the dots, as the gradient kernels take them. */
+void gm_lower_attention_grad_inputs(struct gm_lowering *l, uint64_t dots);
+
 #endif

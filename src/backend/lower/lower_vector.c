@@ -55,14 +55,9 @@ struct plan {
 /* Multiplications that make a launch worth its while; that make tiles worth theirs. */
 static const uint64_t LAUNCH_WORK = UINT64_C(1) << 26, TILE_WORK = 512;
 
-static uint64_t divide_up(uint64_t a, uint64_t b)
-{
-    return (a + b - 1) / b;
-}
-
 static uint64_t tiles_of(const struct side *side)
 {
-    return divide_up(side->lines, side->width);
+    return gm_u64_divide_up(side->lines, side->width);
 }
 
 static void choose_paths(struct plan *p)
@@ -77,12 +72,12 @@ static void choose_paths(struct plan *p)
 static void choose_k_parts(struct plan *p)
 {
     const struct gm_lower_product *product = &p->product;
-    uint64_t segments = divide_up(product->k, SEGMENT);
+    uint64_t segments = gm_u64_divide_up(product->k, SEGMENT);
     uint64_t work = product->m * product->n * product->batch * SEGMENT;
-    uint64_t least = divide_up(LAUNCH_WORK, work); /* segments in a part */
-    uint64_t parts = gm_u64_min(divide_up(segments, least), K_PARTS_MAX);
-    p->part_terms = divide_up(segments, parts) * SEGMENT;
-    p->k_parts = divide_up(product->k, p->part_terms);
+    uint64_t least = gm_u64_divide_up(LAUNCH_WORK, work); /* segments in a part */
+    uint64_t parts = gm_u64_min(gm_u64_divide_up(segments, least), K_PARTS_MAX);
+    p->part_terms = gm_u64_divide_up(segments, parts) * SEGMENT;
+    p->k_parts = gm_u64_divide_up(product->k, p->part_terms);
     p->part_terms = gm_u64_min(p->part_terms, product->k);
 }
 
@@ -100,10 +95,10 @@ static void choose_parts(struct plan *p)
         uint64_t tile_bytes = side->width * p->part_terms * sizeof(float);
         uint64_t parts = 1;
         if (side == larger && !side->in_place && p->product.batch == 1)
-            parts =
-                gm_u64_min(gm_u64_min(divide_up(tiles * tile_bytes, PART_BYTES), tiles), parts_max);
-        side->part_tiles = divide_up(divide_up(tiles, parts), p->tiles) * p->tiles;
-        side->parts = divide_up(tiles, side->part_tiles);
+            parts = gm_u64_min(gm_u64_min(gm_u64_divide_up(tiles * tile_bytes, PART_BYTES), tiles),
+                               parts_max);
+        side->part_tiles = gm_u64_divide_up(gm_u64_divide_up(tiles, parts), p->tiles) * p->tiles;
+        side->parts = gm_u64_divide_up(tiles, side->part_tiles);
         if (!side->in_place)
             side->scratch = gm_lower_scratch_new(p->l, side->part_tiles * side->width *
                                                            p->part_terms * p->product.batch);
@@ -118,10 +113,11 @@ static void choose_items(struct plan *p)
     uint64_t panels = tiles_of(&p->b);
     p->tiles = TILES_MAX;
     p->panels = PANELS_MAX;
-    while (p->panels > 1 &&
-           divide_up(tiles, p->tiles) * divide_up(panels, p->panels) * p->product.batch < wanted)
+    while (p->panels > 1 && gm_u64_divide_up(tiles, p->tiles) *
+                                    gm_u64_divide_up(panels, p->panels) * p->product.batch <
+                                wanted)
         p->panels--;
-    while (p->tiles > 1 && divide_up(tiles, p->tiles) * panels * p->product.batch < wanted)
+    while (p->tiles > 1 && gm_u64_divide_up(tiles, p->tiles) * panels * p->product.batch < wanted)
         p->tiles--;
 }
 
@@ -141,11 +137,11 @@ static void pack(const struct plan *p, const struct side *side, uint64_t number,
     uint64_t terms = part->k_last - part->k_first;
     bool by_rows = side->of.row == 1;
     if (by_rows)
-        gm_lower_launch(p->l, GM_KERNEL_vector_pack_rows, divide_up(terms, PACK_ROWS),
+        gm_lower_launch(p->l, GM_KERNEL_vector_pack_rows, gm_u64_divide_up(terms, PACK_ROWS),
                         p->product.batch);
     else
-        gm_lower_launch(p->l, GM_KERNEL_vector_pack_lines, divide_up(lines, side->width),
-                        divide_up(terms, PACK_TERMS) * p->product.batch);
+        gm_lower_launch(p->l, GM_KERNEL_vector_pack_lines, gm_u64_divide_up(lines, side->width),
+                        gm_u64_divide_up(terms, PACK_TERMS) * p->product.batch);
     gm_lower_in(p->l, side->input);
     gm_lower_scratch(p->l, side->scratch);
     gm_lower_u64(p->l, first * side->of.row + part->k_first * side->of.col);
@@ -185,8 +181,8 @@ static void multiply(const struct plan *p, const struct part *part)
     uint64_t panel_base = part->b * b->part_tiles;
     uint64_t tiles = gm_u64_min(tiles_of(a) - tile_base, a->part_tiles);
     uint64_t panels = gm_u64_min(tiles_of(b) - panel_base, b->part_tiles);
-    gm_lower_launch(p->l, GM_KERNEL_vector_matmul, divide_up(tiles, p->tiles),
-                    divide_up(panels, p->panels) * product->batch);
+    gm_lower_launch(p->l, GM_KERNEL_vector_matmul, gm_u64_divide_up(tiles, p->tiles),
+                    gm_u64_divide_up(panels, p->panels) * product->batch);
     append_operand(p, a);
     append_operand(p, b);
     gm_lower_in(p->l, product->has_bias ? 2 : 0);

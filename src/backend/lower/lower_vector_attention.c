@@ -22,11 +22,6 @@ struct attention {
     uint64_t items_max;
 };
 
-static uint64_t divide_up(uint64_t a, uint64_t b)
-{
-    return (a + b - 1) / b;
-}
-
 static struct attention attention(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     const struct gm_tensor_desc *q = l->inputs[0];
@@ -37,10 +32,10 @@ static struct attention attention(const struct gm_tuning *tuning, struct gm_lowe
                           .heads = l->node->attrs[HEADS],
                           .kv_heads = l->node->attrs[KV_HEADS]};
     s.head_dim = q->dims[2] / s.heads;
-    s.tiles = divide_up(s.t_count, tuning->vector.rows);
+    s.tiles = gm_u64_divide_up(s.t_count, tuning->vector.rows);
     s.columns = (uint64_t)tuning->vector.width * tuning->vector.count;
-    s.strip = gm_u64_max(divide_up(s.t_count, LANES) * LANES,
-                         divide_up(s.t_count, s.columns) * s.columns) +
+    s.strip = gm_u64_max(gm_u64_divide_up(s.t_count, LANES) * LANES,
+                         gm_u64_divide_up(s.t_count, s.columns) * s.columns) +
               STRIP_SHIFT;
     s.items_max = (uint64_t)ITEMS_PER_UNIT * tuning->compute_units;
     return s;
@@ -67,11 +62,11 @@ static uint64_t strips_new(const struct attention *s, uint64_t planes, uint64_t 
 /* Input `input`, (B, T, heads * D), as panels by head; returns where they are. */
 static uint64_t pack(const struct attention *s, uint32_t input, uint64_t heads)
 {
-    uint64_t panels = divide_up(s->t_count, s->columns);
+    uint64_t panels = gm_u64_divide_up(s->t_count, s->columns);
     uint64_t planes = s->batch * heads;
     uint64_t at = gm_lower_scratch_new(s->l, planes * panels * s->columns * s->head_dim);
     gm_lower_launch(s->l, GM_KERNEL_vector_pack_lines, panels,
-                    divide_up(s->head_dim, PACK_TERMS) * planes);
+                    gm_u64_divide_up(s->head_dim, PACK_TERMS) * planes);
     gm_lower_in(s->l, input);
     gm_lower_scratch(s->l, at);
     gm_lower_u64(s->l, 0);

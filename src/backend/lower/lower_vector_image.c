@@ -22,11 +22,6 @@ struct conv {
     uint64_t columns; /* of a panel */
 };
 
-static uint64_t divide_up(uint64_t a, uint64_t b)
-{
-    return (a + b - 1) / b;
-}
-
 static struct image image(const struct gm_tensor_desc *desc)
 {
     return (struct image){desc->dims[1], desc->dims[2], desc->dims[3]};
@@ -63,9 +58,10 @@ static uint64_t pack_weights(const struct conv *c, uint32_t input, bool turned)
 {
     uint64_t lines = turned ? c->x.channels : c->y.channels;
     uint64_t terms = (turned ? c->y.channels : c->x.channels) * c->kh * c->kw;
-    uint64_t panels = divide_up(lines, c->tuning->vector.rows);
+    uint64_t panels = gm_u64_divide_up(lines, c->tuning->vector.rows);
     uint64_t at = gm_lower_scratch_new(c->l, panels * c->tuning->vector.rows * terms);
-    gm_lower_launch(c->l, GM_KERNEL_vector_conv_weights, panels, divide_up(terms, WEIGHT_TERMS));
+    gm_lower_launch(c->l, GM_KERNEL_vector_conv_weights, panels,
+                    gm_u64_divide_up(terms, WEIGHT_TERMS));
     gm_lower_in(c->l, input);
     gm_lower_scratch(c->l, at);
     gm_lower_u64(c->l, c->y.channels);
@@ -82,7 +78,7 @@ static void lower_product(const struct conv *c, uint32_t weight, uint32_t source
     const struct image *to = turned ? &c->x : &c->y;
     uint64_t panels = pack_weights(c, weight, turned);
     uint64_t pixels = c->batch * to->h * to->w;
-    uint64_t items = gm_u64_min(divide_up(pixels, c->columns),
+    uint64_t items = gm_u64_min(gm_u64_divide_up(pixels, c->columns),
                                 (uint64_t)ITEMS_PER_UNIT * c->tuning->compute_units);
     uint64_t gathered =
         gm_lower_scratch_new(c->l, items * from->channels * c->kh * c->kw * c->columns);
@@ -121,12 +117,12 @@ bool gm_lower_vector_conv2d_grad_x(const struct gm_tuning *tuning, struct gm_low
 bool gm_lower_vector_conv2d_grad_w(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     struct conv c = conv(tuning, l, l->inputs[0], &l->outputs[0], l->inputs[1]);
-    uint64_t rows = divide_up(c.y.channels, tuning->vector.rows) * tuning->vector.rows;
+    uint64_t rows = gm_u64_divide_up(c.y.channels, tuning->vector.rows) * tuning->vector.rows;
     uint64_t weights = gm_tensor_count(&l->outputs[0]);
     uint64_t segments = gm_lower_segments(c.batch * c.y.h * c.y.w);
-    uint64_t panels = divide_up(c.x.channels * c.kh * c.kw, c.columns);
+    uint64_t panels = gm_u64_divide_up(c.x.channels * c.kh * c.kw, c.columns);
     uint64_t items_max = (uint64_t)GRAD_W_ITEMS_PER_UNIT * tuning->compute_units;
-    uint64_t splits = segments == 0 ? 1 : gm_u64_min(divide_up(items_max, segments), panels);
+    uint64_t splits = segments == 0 ? 1 : gm_u64_min(gm_u64_divide_up(items_max, segments), panels);
     uint64_t items = gm_u64_min(segments * splits, items_max);
     uint64_t item_floats = SEGMENT * (c.columns + rows);
     uint64_t part = gm_lower_scratch_new(l, segments * weights);
@@ -152,17 +148,6 @@ bool gm_lower_vector_conv2d_grad_w(const struct gm_tuning *tuning, struct gm_low
 
 /* ---- pooling ---- */
 
-static void append_pool(struct gm_lowering *l, const struct gm_tensor_desc *planes,
-                        const struct gm_tensor_desc *windows)
-{
-    gm_lower_u64(l, planes->dims[2]);
-    gm_lower_u64(l, planes->dims[3]);
-    for (uint32_t attr = 0; attr < 4; attr++)
-        gm_lower_attr_u64(l, attr);
-    gm_lower_u64(l, windows->dims[2]);
-    gm_lower_u64(l, windows->dims[3]);
-}
-
 bool gm_lower_vector_max_pool2d(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     (void)tuning;
@@ -171,7 +156,7 @@ bool gm_lower_vector_max_pool2d(const struct gm_tuning *tuning, struct gm_loweri
     gm_lower_in(l, 0);
     gm_lower_out(l, 0);
     gm_lower_out(l, 1);
-    append_pool(l, l->inputs[0], y);
+    gm_lower_pool_shape(l, l->inputs[0], y);
     return true;
 }
 
@@ -188,6 +173,6 @@ bool gm_lower_vector_max_pool2d_grad(const struct gm_tuning *tuning, struct gm_l
     gm_lower_in(l, 0);
     gm_lower_in(l, 1);
     gm_lower_out(l, 0);
-    append_pool(l, x, dy);
+    gm_lower_pool_shape(l, x, dy);
     return true;
 }

@@ -3,6 +3,8 @@
 
 #include <assert.h>
 
+#include "base/mem.h"
+
 enum {
     /* Less work than this for each thread, and in all, is done here: others would first have to
        fetch what lies in this one's cache, and to give it back. */
@@ -38,11 +40,6 @@ static void run_items(void *ctx, size_t item, size_t thread)
     job->kernel(job->args, &(struct gm_cpu_range){first, last, 0, job->rows});
 }
 
-static uint64_t ceil_div(uint64_t a, uint64_t b)
-{
-    return (a + b - 1) / b;
-}
-
 /* Elements that the node touches: what tells a launch with few but long items from a short one. */
 static uint64_t call_elements(const struct gm_cpu_call *call)
 {
@@ -71,13 +68,13 @@ static void run_job(const struct gm_cpu_call *call, struct launch_job *job)
     if (is_small(work, threads)) {
         job->kernel(job->args, &(struct gm_cpu_range){0, job->count, 0, job->rows});
     } else if (job->rows >= chunks) {
-        job->chunk = ceil_div(job->rows, chunks);
-        gm_pool_run(call->pool, ceil_div(job->rows, job->chunk), run_rows, job);
+        job->chunk = gm_u64_divide_up(job->rows, chunks);
+        gm_pool_run(call->pool, gm_u64_divide_up(job->rows, job->chunk), run_rows, job);
     } else {
-        job->chunk = ceil_div(job->count, chunks);
+        job->chunk = gm_u64_divide_up(job->count, chunks);
         if (job->chunk > COLUMN_MULTIPLE)
-            job->chunk = ceil_div(job->chunk, COLUMN_MULTIPLE) * COLUMN_MULTIPLE;
-        gm_pool_run(call->pool, ceil_div(job->count, job->chunk), run_items, job);
+            job->chunk = gm_u64_divide_up(job->chunk, COLUMN_MULTIPLE) * COLUMN_MULTIPLE;
+        gm_pool_run(call->pool, gm_u64_divide_up(job->count, job->chunk), run_items, job);
     }
 }
 

@@ -261,7 +261,7 @@ static enum gm_status dma_copy(struct gm_buffer *const *buffers, uint32_t count,
     GM_TRY(gm_cuda_enter(device, err));
     for (uint32_t i = 0; status == GM_OK && i < count; i++) {
         status = dma_start(device, gm_cuda_buffer_of(buffers[i]), at, to_host, err);
-        at += gm_dma_stride_bytes(buffers[i]->size_bytes);
+        at += gm_plan_aligned_bytes(buffers[i]->size_bytes);
     }
     GM_CU_TRY(err, device, cuStreamSynchronize, device->copies.stream);
     return status;

@@ -44,11 +44,6 @@ static bool is_attention(const struct gm_node *node)
     return node->op == GM_OP_ATTENTION || node->op == GM_OP_ATTENTION_GRAD;
 }
 
-static uint32_t output_count(const struct gm_node *node)
-{
-    return gm_op_find(node->op)->output_count;
-}
-
 /* ---- what could be ---- */
 
 static bool whole_eights(const struct gm_program *program, const struct gm_node *node,
@@ -58,7 +53,7 @@ static bool whole_eights(const struct gm_program *program, const struct gm_node 
     for (uint32_t i = 0; i < node->input_count; i++)
         whole = whole && ((halves.inputs >> i & 1) == 0 ||
                           gm_tensor_cols(&program->values[node->inputs[i]]) % 8 == 0);
-    for (uint32_t j = 0; j < output_count(node); j++)
+    for (uint32_t j = 0; j < gm_node_output_count(node); j++)
         whole = whole && ((halves.outputs >> j & 1) == 0 ||
                           gm_tensor_cols(&program->values[node->output_first + j]) % 8 == 0);
     return whole;
@@ -90,7 +85,7 @@ static void find_candidates(struct work *w, const struct gm_cuda_device *device,
             (struct gm_cuda_node){.halves = halves_of(device, program, node), .sum = GM_VALUE_NONE};
         for (uint32_t i = 0; i < node->input_count; i++)
             w->read_count[node->inputs[i]]++;
-        for (uint32_t j = 0; j < output_count(node); j++)
+        for (uint32_t j = 0; j < gm_node_output_count(node); j++)
             w->writer[node->output_first + j] = n;
     }
     for (uint32_t s = 0; s < steps->count; s++) {
@@ -146,7 +141,7 @@ static bool all_halves(const struct work *w, uint32_t n)
         if ((w->nodes[n].halves.inputs >> i & 1) != 0 && !w->values[node->inputs[i]].half)
             return false;
     }
-    for (uint32_t j = 0; j < output_count(node); j++) {
+    for (uint32_t j = 0; j < gm_node_output_count(node); j++) {
         if ((w->nodes[n].halves.outputs >> j & 1) != 0 && !w->values[node->output_first + j].half)
             return false;
     }
@@ -169,7 +164,7 @@ static bool settle_node(struct work *w, uint32_t n)
             changed = true;
         }
     }
-    for (uint32_t j = 0; j < output_count(node); j++) {
+    for (uint32_t j = 0; j < gm_node_output_count(node); j++) {
         struct gm_cuda_value *value = &w->values[node->output_first + j];
         if (value->half && !gives(w, n, j)) {
             value->half = false;

@@ -7,19 +7,15 @@
 #include "base/mem.h"
 #include "base/os/clock.h"
 
-static uint64_t ceil_div(uint64_t a, uint64_t b)
-{
-    return (a + b - 1) / b;
-}
-
 /* Large blocks start faster; but few items, each with much to do, had better be spread over the
    whole device. */
 static unsigned block_items(const struct gm_cuda_device *device, uint64_t count, uint64_t rows)
 {
     uint64_t wanted = 2 * (uint64_t)device->tuning.compute_units;
     unsigned items = GM_CUDA_BLOCK_ITEMS_MAX;
-    while (items > GM_CUDA_BLOCK_ITEMS_MIN &&
-           (count <= items / 2 || (rows < wanted && ceil_div(count, items) * rows < wanted)))
+    while (
+        items > GM_CUDA_BLOCK_ITEMS_MIN &&
+        (count <= items / 2 || (rows < wanted && gm_u64_divide_up(count, items) * rows < wanted)))
         items /= 2;
     return items;
 }
@@ -35,11 +31,11 @@ static struct gm_cuda_launch launch_of(const struct gm_cuda_device *device, unsi
                                        uint64_t count, uint64_t rows)
 {
     const unsigned block = items != 0 ? items : block_items(device, count, rows);
-    return (struct gm_cuda_launch){.columns =
-                                       columns_of(items != 0 ? count : ceil_div(count, block)),
-                                   .block_items = block,
-                                   .rows = rows,
-                                   .rows_max = GM_CUDA_GRID_ROWS_MAX};
+    return (struct gm_cuda_launch){
+        .columns = columns_of(items != 0 ? count : gm_u64_divide_up(count, block)),
+        .block_items = block,
+        .rows = rows,
+        .rows_max = GM_CUDA_GRID_ROWS_MAX};
 }
 
 unsigned gm_cuda_local_bytes(enum gm_kernel kernel)

@@ -17,8 +17,8 @@ static uint64_t arena_bytes_of(const struct gm_cuda_values *values,
                                const struct gm_cuda_fused *fused, const struct gm_steps *steps)
 {
     if (fused->offsets != NULL)
-        return gm_cuda_fused_aligned(fused->arena_bytes);
-    return gm_cuda_fused_aligned(values->plan == NULL ? steps->plan->arena_bytes
+        return gm_plan_aligned_bytes(fused->arena_bytes);
+    return gm_plan_aligned_bytes(values->plan == NULL ? steps->plan->arena_bytes
                                                       : values->arena_bytes);
 }
 
@@ -28,10 +28,10 @@ static struct layout layout_of(const struct gm_cuda_values *values,
                                uint64_t scratch_bytes, uint64_t least_bytes)
 {
     struct layout l = {.scratch = arena_bytes_of(values, fused, steps)};
-    l.faults = gm_cuda_fused_aligned(
+    l.faults = gm_plan_aligned_bytes(
         gm_u64_max(least_bytes, l.scratch + gm_u64_max(scratch_bytes, steps->scratch_bytes)));
-    l.roots = l.faults + gm_cuda_fused_aligned(steps->check_count * sizeof(uint32_t));
-    l.size_bytes = l.roots + gm_cuda_fused_aligned(steps->roots_bytes + fused->late_bytes);
+    l.roots = l.faults + gm_plan_aligned_bytes(steps->check_count * sizeof(uint32_t));
+    l.size_bytes = l.roots + gm_plan_aligned_bytes(steps->roots_bytes + fused->late_bytes);
     return l;
 }
 

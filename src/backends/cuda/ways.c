@@ -88,11 +88,6 @@ static bool same_shape(const struct gm_cuda_shape *a, const struct gm_cuda_shape
            a->batch == b->batch;
 }
 
-static uint64_t aligned(uint64_t size_bytes)
-{
-    return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
-}
-
 /* UINT64_MAX: the way fails after all. */
 static enum gm_status time_way(struct gm_cuda_device *device,
                                const struct gm_cuda_products *products, uint32_t index,
@@ -137,8 +132,9 @@ static enum gm_status time_product(struct gm_cuda_device *device, struct gm_cuda
 {
     struct gm_cuda_product *p = &products->products[index];
     const struct gm_cuda_product_at at = {.a = memory,
-                                          .b = memory + aligned(p->a_bytes),
-                                          .y = memory + aligned(p->a_bytes) + aligned(p->b_bytes),
+                                          .b = memory + gm_plan_aligned_bytes(p->a_bytes),
+                                          .y = memory + gm_plan_aligned_bytes(p->a_bytes) +
+                                               gm_plan_aligned_bytes(p->b_bytes),
                                           .bias = memory};
     uint64_t best_ns = UINT64_MAX;
     uint32_t best = 0;
@@ -179,7 +175,9 @@ enum gm_status gm_cuda_products_time(struct gm_cuda_device *device,
         if (twin != NULL) {
             p->way = twin->way;
         } else if (terms_of(p) >= device->fast->terms_timed_min && p->way_count > 1 &&
-                   aligned(p->a_bytes) + aligned(p->b_bytes) + p->y_bytes <= memory_bytes) {
+                   gm_plan_aligned_bytes(p->a_bytes) + gm_plan_aligned_bytes(p->b_bytes) +
+                           p->y_bytes <=
+                       memory_bytes) {
             GM_TRY(time_product(device, products, i, memory, cold, err));
             cold = false;
         }

@@ -5,10 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static void raw_text_append(struct gm_buf *out, const char *text)
-{
-    gm_buf_append(out, text, strlen(text));
-}
+#include "base/text_view.h"
 
 /* Returns the length of the multi-byte UTF-8 character at `at`, or 0 if there is no valid one. */
 static size_t character_bytes(const unsigned char *at)
@@ -42,7 +39,7 @@ static size_t unescaped_prefix_bytes(const unsigned char *at)
 static void quoted_text_append(struct gm_buf *out, const char *text)
 {
     const unsigned char *at = (const unsigned char *)text;
-    raw_text_append(out, "\"");
+    gm_buf_text_append(out, "\"");
     while (*at != '\0') {
         char escaped[8] = "\\ufffd"; /* replaces a byte that is not valid UTF-8 */
         size_t length = unescaped_prefix_bytes(at);
@@ -55,21 +52,21 @@ static void quoted_text_append(struct gm_buf *out, const char *text)
         }
         if (*at < 0x80)
             (void)snprintf(escaped, sizeof escaped, "\\u%04x", *at);
-        raw_text_append(out, escaped);
+        gm_buf_text_append(out, escaped);
         at++;
     }
-    raw_text_append(out, "\"");
+    gm_buf_text_append(out, "\"");
 }
 
 static void item_begin(struct gm_buf *out, const char *name)
 {
     const char last = out->size_bytes == 0 ? '{' : (char)out->data[out->size_bytes - 1];
     if (last != '{' && last != '[')
-        raw_text_append(out, ",");
+        gm_buf_text_append(out, ",");
     if (name == NULL)
         return;
     quoted_text_append(out, name);
-    raw_text_append(out, ":");
+    gm_buf_text_append(out, ":");
 }
 
 void gm_json_write_open(struct gm_buf *out, const char *name, char bracket)
@@ -88,7 +85,7 @@ void gm_json_write_u64(struct gm_buf *out, const char *name, uint64_t value)
     char text[24];
     item_begin(out, name);
     (void)snprintf(text, sizeof text, "%" PRIu64, value);
-    raw_text_append(out, text);
+    gm_buf_text_append(out, text);
 }
 
 void gm_json_write_real(struct gm_buf *out, const char *name, double value)
@@ -96,13 +93,13 @@ void gm_json_write_real(struct gm_buf *out, const char *name, double value)
     char text[32];
     item_begin(out, name);
     (void)snprintf(text, sizeof text, "%.9g", value);
-    raw_text_append(out, isfinite(value) ? text : "null");
+    gm_buf_text_append(out, isfinite(value) ? text : "null");
 }
 
 void gm_json_write_bool(struct gm_buf *out, const char *name, bool value)
 {
     item_begin(out, name);
-    raw_text_append(out, value ? "true" : "false");
+    gm_buf_text_append(out, value ? "true" : "false");
 }
 
 void gm_json_write_text(struct gm_buf *out, const char *name, const char *text)
@@ -115,11 +112,11 @@ void gm_json_write_hex(struct gm_buf *out, const char *name, const uint8_t *byte
                        size_t size_bytes)
 {
     item_begin(out, name);
-    raw_text_append(out, "\"");
+    gm_buf_text_append(out, "\"");
     for (size_t i = 0; i < size_bytes; i++) {
         char hex[3];
         gm_hex_encode(hex, bytes + i, 1);
-        raw_text_append(out, hex);
+        gm_buf_text_append(out, hex);
     }
-    raw_text_append(out, "\"");
+    gm_buf_text_append(out, "\"");
 }

@@ -11,6 +11,10 @@ enum { GM_DAY_MS = 24 * 3600 * 1000 };
 
 /* Monotonic nanoseconds since an arbitrary start; goes on across suspends (CLOCK_BOOTTIME). */
 uint64_t gm_clock_monotonic_ns(void);
+static inline uint64_t gm_clock_monotonic_ms(void)
+{
+    return gm_clock_monotonic_ns() / 1000000;
+}
 /* Seconds since 1970-01-01 UTC. */
 uint64_t gm_clock_unix_s(void);
 /* The time wait_ms from now, for pthread_cond_timedwait with a condition of CLOCK_MONOTONIC, which

@@ -6,19 +6,9 @@
 #define IN(i)      (&c->inputs[i].desc)
 #define EACH(i, n) for (uint64_t i = 0; i < (n); i++)
 
-static double attr(const struct gm_case *c, uint32_t i)
-{
-    return gm_attr_to_f32(c->attrs[i]);
-}
-
-static const struct gm_tensor_desc *out_desc(const struct gm_case *c, uint32_t j)
-{
-    return &c->program->values[c->program->nodes[0].output_first + j];
-}
-
 static void zero(const struct gm_case *c, uint32_t j, double *const *out)
 {
-    EACH(i, gm_tensor_count(out_desc(c, j))) out[j][i] = 0;
+    EACH(i, gm_tensor_count(gm_case_output_desc(c, j))) out[j][i] = 0;
 }
 
 void gm_reference_layernorm(const struct gm_case *c, double *const *in, double *const *out)
@@ -30,7 +20,7 @@ void gm_reference_layernorm(const struct gm_case *c, double *const *in, double *
         double mean = 0, var = 0;
         EACH(i, n) mean += x[i] / (double)n;
         EACH(i, n) var += (x[i] - mean) * (x[i] - mean) / (double)n;
-        double rstd = 1 / sqrt(var + attr(c, 0));
+        double rstd = 1 / sqrt(var + gm_case_attr_get(c, 0));
         EACH(i, n) out[0][r * n + i] = (x[i] - mean) * rstd * in[1][i] + in[2][i];
         out[1][r] = mean;
         out[2][r] = rstd;
@@ -81,7 +71,7 @@ void gm_reference_rmsnorm(const struct gm_case *c, double *const *in, double *co
     {
         double square = 0;
         EACH(i, n) square += in[0][r * n + i] * in[0][r * n + i] / (double)n;
-        out[1][r] = 1 / sqrt(square + attr(c, 0));
+        out[1][r] = 1 / sqrt(square + gm_case_attr_get(c, 0));
         EACH(i, n) out[0][r * n + i] = in[0][r * n + i] * out[1][r] * in[1][i];
     }
 }
@@ -110,7 +100,8 @@ void gm_reference_rope_table(const struct gm_case *c, double *const *in, double 
     uint64_t half = c->attrs[1] / 2;
     EACH(at, c->attrs[0] * half)
     {
-        double angle = (double)(at / half) * pow(attr(c, 2), -(double)(at % half) / (double)half);
+        double angle =
+            (double)(at / half) * pow(gm_case_attr_get(c, 2), -(double)(at % half) / (double)half);
         out[0][at] = cos(angle);
         out[1][at] = sin(angle);
     }
@@ -119,10 +110,11 @@ void gm_reference_rope_table(const struct gm_case *c, double *const *in, double 
 void gm_reference_rope_angles(const struct gm_case *c, double *const *in, double *const *out)
 {
     uint64_t half = c->attrs[0] / 2;
-    double factor = attr(c, 2), low = attr(c, 3), high = attr(c, 4), old = attr(c, 5);
+    double factor = gm_case_attr_get(c, 2), low = gm_case_attr_get(c, 3),
+           high = gm_case_attr_get(c, 4), old = gm_case_attr_get(c, 5);
     EACH(at, IN(0)->dims[0] * half)
     {
-        double f = pow(attr(c, 1), -(double)(at % half) / (double)half);
+        double f = pow(gm_case_attr_get(c, 1), -(double)(at % half) / (double)half);
         /* Periods that fit the old length: up to `low` all is scaled, from `high` on nothing. */
         double share = (old * f / (2 * M_PI) - low) / (high - low);
         share = factor == 1 ? 1 : fmin(fmax(share, 0), 1);
@@ -161,7 +153,7 @@ static struct attention attention(const struct gm_case *c, double *const *in)
                           .heads = c->attrs[0],
                           .kv_heads = c->attrs[1],
                           .causal = c->attrs[2] != 0,
-                          .scale = attr(c, 3)};
+                          .scale = gm_case_attr_get(c, 3)};
     a.d = IN(0)->dims[2] / a.heads;
     a.first = gm_node_has_first(&c->program->nodes[0]) ? in[c->input_count - 1] : NULL;
     return a;
@@ -236,7 +228,7 @@ void gm_reference_attention_next(const struct gm_case *c, double *const *in, dou
             if (c->input_count > 6 && j < past + i && (double)j < in[6][b * (room + t) + past + i])
                 continue;
             uint64_t row = (j < past ? b * room + j : b * t + j - past) * kv + column;
-            double s = attr(c, 2) * dot(q, in[j < past ? 3 : 1] + row, d);
+            double s = gm_case_attr_get(c, 2) * dot(q, in[j < past ? 3 : 1] + row, d);
             m = fmax(m, s);
             l += turn * exp(s - m);
             EACH(e, d) o[e] += turn * exp(s - m) * in[j < past ? 4 : 2][row + e];
@@ -377,7 +369,7 @@ static void term_w(double *const *in, double *const *out, uint64_t x, uint64_t w
 
 void gm_reference_conv2d(const struct gm_case *c, double *const *in, double *const *out)
 {
-    const struct gm_tensor_desc *y = out_desc(c, 0);
+    const struct gm_tensor_desc *y = gm_case_output_desc(c, 0);
     zero(c, 0, out);
     each_term(IN(0)->dims, IN(1)->dims, y->dims, c->attrs, term_y, in, out);
     EACH(i, c->input_count == 3 ? gm_tensor_count(y) : 0)
@@ -387,19 +379,19 @@ void gm_reference_conv2d(const struct gm_case *c, double *const *in, double *con
 void gm_reference_conv2d_grad_x(const struct gm_case *c, double *const *in, double *const *out)
 {
     zero(c, 0, out);
-    each_term(out_desc(c, 0)->dims, IN(0)->dims, IN(1)->dims, c->attrs, term_x, in, out);
+    each_term(gm_case_output_desc(c, 0)->dims, IN(0)->dims, IN(1)->dims, c->attrs, term_x, in, out);
 }
 
 void gm_reference_conv2d_grad_w(const struct gm_case *c, double *const *in, double *const *out)
 {
     zero(c, 0, out);
-    each_term(IN(0)->dims, out_desc(c, 0)->dims, IN(1)->dims, c->attrs, term_w, in, out);
+    each_term(IN(0)->dims, gm_case_output_desc(c, 0)->dims, IN(1)->dims, c->attrs, term_w, in, out);
 }
 
 void gm_reference_max_pool2d(const struct gm_case *c, double *const *in, double *const *out)
 {
-    const uint64_t *x = IN(0)->dims, *y = out_desc(c, 0)->dims;
-    EACH(at, gm_tensor_count(out_desc(c, 0)))
+    const uint64_t *x = IN(0)->dims, *y = gm_case_output_desc(c, 0)->dims;
+    EACH(at, gm_tensor_count(gm_case_output_desc(c, 0)))
     {
         uint64_t plane = at / (y[2] * y[3]);
         uint64_t top = at / y[3] % y[2] * c->attrs[2], left = at % y[3] * c->attrs[3];
@@ -419,7 +411,7 @@ void gm_reference_max_pool2d(const struct gm_case *c, double *const *in, double 
 /* Only windows over a position count, wherever an index may point. */
 void gm_reference_max_pool2d_grad(const struct gm_case *c, double *const *in, double *const *out)
 {
-    const uint64_t *y = IN(0)->dims, *x = out_desc(c, 0)->dims;
+    const uint64_t *y = IN(0)->dims, *x = gm_case_output_desc(c, 0)->dims;
     zero(c, 0, out);
     EACH(at, gm_tensor_count(IN(0)))
     {

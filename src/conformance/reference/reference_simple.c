@@ -5,11 +5,6 @@
 #include "conformance/reference/reference.h"
 #include "kernels/num/philox.h"
 
-static double attr(const struct gm_case *c, uint32_t i)
-{
-    return gm_attr_to_f32(c->attrs[i]);
-}
-
 static const struct gm_tensor_desc *out_desc(const struct gm_case *c)
 {
     return &c->program->values[c->program->nodes[0].output_first];
@@ -23,7 +18,7 @@ static const struct gm_tensor_desc *out_desc(const struct gm_case *c)
 void gm_reference_fill(const struct gm_case *c, double *const *in, double *const *out)
 {
     IGNORE(in);
-    EACH_OUT(i) out[0][i] = attr(c, 0);
+    EACH_OUT(i) out[0][i] = gm_case_attr_get(c, 0);
 }
 
 void gm_reference_iota(const struct gm_case *c, double *const *in, double *const *out)
@@ -43,7 +38,7 @@ void gm_reference_random_uniform(const struct gm_case *c, double *const *in, dou
     EACH_OUT(i)
     {
         double u = (words(c, in, i).word[i % 4] >> 8) * 0x1p-24;
-        out[0][i] = attr(c, 1) + u * (attr(c, 2) - attr(c, 1));
+        out[0][i] = gm_case_attr_get(c, 1) + u * (gm_case_attr_get(c, 2) - gm_case_attr_get(c, 1));
     }
 }
 
@@ -56,7 +51,7 @@ void gm_reference_random_normal(const struct gm_case *c, double *const *in, doub
         double radius = sqrt(-2 * log(((w.word[pair] >> 8) + 1.0) * 0x1p-24));
         double angle = 2 * 3.14159265358979323846 * (w.word[pair + 1] >> 8) * 0x1p-24;
         double z = radius * (i % 2 == 0 ? cos(angle) : sin(angle));
-        out[0][i] = attr(c, 1) + attr(c, 2) * z;
+        out[0][i] = gm_case_attr_get(c, 1) + gm_case_attr_get(c, 2) * z;
     }
 }
 
@@ -147,7 +142,7 @@ BINARY(add, a + b)
 BINARY(sub, a - b)
 BINARY(mul, a *b)
 BINARY(div, a / b)
-BINARY(scale, a *attr(c, 0))
+BINARY(scale, a *gm_case_attr_get(c, 0))
 BINARY(relu, a > 0 ? a : 0)
 BINARY(gelu, 0.5 * a * erfc(-a / sqrt(2.0)))
 BINARY(gelu_tanh, gelu_tanh_of(a))
@@ -319,7 +314,7 @@ void gm_reference_first_keys(const struct gm_case *c, double *const *in, double 
 
 void gm_reference_learning_rate(const struct gm_case *c, double *const *in, double *const *out)
 {
-    double step = in[0][0], lr = attr(c, 1), low = attr(c, 2);
+    double step = in[0][0], lr = gm_case_attr_get(c, 1), low = gm_case_attr_get(c, 2);
     double warmup = (double)c->attrs[3], total = (double)c->attrs[4];
     double share = fmin(1, (step - warmup) / (total - warmup));
     if (step < warmup)
@@ -334,7 +329,7 @@ void gm_reference_learning_rate(const struct gm_case *c, double *const *in, doub
 
 void gm_reference_clip_factor(const struct gm_case *c, double *const *in, double *const *out)
 {
-    out[0][0] = fmin(1, attr(c, 0) / sqrt(in[0][0]));
+    out[0][0] = fmin(1, gm_case_attr_get(c, 0) / sqrt(in[0][0]));
 }
 
 void gm_reference_reciprocal_count(const struct gm_case *c, double *const *in, double *const *out)
@@ -345,7 +340,8 @@ void gm_reference_reciprocal_count(const struct gm_case *c, double *const *in, d
 
 void gm_reference_adamw(const struct gm_case *c, double *const *in, double *const *out)
 {
-    double beta1 = attr(c, 0), beta2 = attr(c, 1), lr = in[4][0], t = in[5][0] + 1;
+    double beta1 = gm_case_attr_get(c, 0), beta2 = gm_case_attr_get(c, 1), lr = in[4][0],
+           t = in[5][0] + 1;
     double scale = c->input_count > 6 ? in[6][0] : 1;
     EACH_OUT(i)
     {
@@ -353,7 +349,8 @@ void gm_reference_adamw(const struct gm_case *c, double *const *in, double *cons
         double m = beta1 * in[2][i] + (1 - beta1) * g;
         double v = beta2 * in[3][i] + (1 - beta2) * g * g;
         double m_hat = m / (1 - pow(beta1, t)), v_hat = v / (1 - pow(beta2, t));
-        out[0][i] = p - lr * attr(c, 3) * p - lr * m_hat / (sqrt(v_hat) + attr(c, 2));
+        out[0][i] = p - lr * gm_case_attr_get(c, 3) * p -
+                    lr * m_hat / (sqrt(v_hat) + gm_case_attr_get(c, 2));
         out[1][i] = m;
         out[2][i] = v;
     }
@@ -361,10 +358,10 @@ void gm_reference_adamw(const struct gm_case *c, double *const *in, double *cons
 
 void gm_reference_sgd(const struct gm_case *c, double *const *in, double *const *out)
 {
-    double momentum = attr(c, 0);
+    double momentum = gm_case_attr_get(c, 0);
     EACH_OUT(i)
     {
-        double d = in[1][i] + attr(c, 1) * in[0][i];
+        double d = in[1][i] + gm_case_attr_get(c, 1) * in[0][i];
         double b = momentum * in[2][i] + d;
         out[0][i] = in[0][i] - in[3][0] * (c->attrs[2] ? d + momentum * b : b);
         out[1][i] = b;

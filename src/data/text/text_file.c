@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/linux_only.h"
+#include "base/text_view.h"
 #include "text/unicode.h"
 
 enum { PIECE_BYTES = GM_GZIP_HEAD_BYTES_MAX, MARKS_BYTES = 8, TAR_MARK_AT = 257 };
@@ -59,8 +60,9 @@ static void byte_order_mark_take(struct gm_text_file *text)
 {
     const uint8_t *raw = text->raw.data;
     const size_t size = text->raw.size_bytes;
-    if (size >= 3 && memcmp(raw, "\xef\xbb\xbf", 3) == 0) {
-        raw_bytes_discard(text, 3);
+    const size_t mark_bytes = size - gm_text_mark_skip(gm_buf_view(&text->raw)).size_bytes;
+    if (mark_bytes > 0) {
+        raw_bytes_discard(text, mark_bytes);
     } else if (size >= 2 && (memcmp(raw, "\xff\xfe", 2) == 0 || memcmp(raw, "\xfe\xff", 2) == 0)) {
         text->wide = true;
         text->big = raw[0] == 0xfe;

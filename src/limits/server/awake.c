@@ -49,16 +49,11 @@ struct gm_awake {
     bool closed, block, delay, sleeps, gap;
 };
 
-static uint64_t now_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 static void retry_defer(struct retry *retry)
 {
     const uint64_t pause_ms = retry->pause_ms == 0 ? RETRY_FIRST_MS : 2 * retry->pause_ms;
     retry->pause_ms = pause_ms < RETRY_LAST_MS ? pause_ms : RETRY_LAST_MS;
-    retry->due_ms = now_ms() + retry->pause_ms;
+    retry->due_ms = gm_clock_monotonic_ms() + retry->pause_ms;
 }
 
 /* ---- logind ---- */
@@ -140,7 +135,8 @@ static int inhibitor_set(struct link *link, struct inhibitor *inhibitor, const c
 {
     if (!wanted)
         gm_sdbus_message_free(&inhibitor->reply);
-    if (!wanted || inhibitor->reply != NULL || link->sleeps || now_ms() < inhibitor->retry.due_ms)
+    if (!wanted || inhibitor->reply != NULL || link->sleeps ||
+        gm_clock_monotonic_ms() < inhibitor->retry.due_ms)
         return 0;
     const int result = gm_sdbus_functions_get()->sd_bus_call_method(
         link->bus, GM_LOGIND, "Inhibit", NULL, &inhibitor->reply, "ssss", "sleep", GM_AWAKE_WHO,
@@ -170,7 +166,7 @@ static void sleep_inhibitors_update(struct link *link, bool may_block, bool bloc
 
 static void logind_link_update(struct link *link, bool may_block, bool block, bool delay)
 {
-    if (link->bus == NULL && now_ms() < link->retry.due_ms)
+    if (link->bus == NULL && gm_clock_monotonic_ms() < link->retry.due_ms)
         return;
     if ((link->bus != NULL || link_open(link)) && link_signals_process(link)) {
         sleep_inhibitors_update(link, may_block, block, delay);

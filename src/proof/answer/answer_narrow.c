@@ -32,14 +32,6 @@ static enum touch touched(const struct gm_chunk_runs *list, uint64_t first, uint
     return run->first <= first && run->first + run->count >= first + count ? WHOLLY : PARTLY;
 }
 
-static uint64_t left_size(uint64_t count)
-{
-    uint64_t size = 1;
-    while (size * 2 < count)
-        size *= 2;
-    return size;
-}
-
 /* The chaining value of a subtree, from what is open of it. */
 static void value_take(struct narrow *n, uint64_t first, uint64_t count, uint8_t cv[GM_HASH_SIZE])
 {
@@ -54,7 +46,7 @@ static void value_take(struct narrow *n, uint64_t first, uint64_t count, uint8_t
         n->data += GM_TILE_BYTES;
         return;
     }
-    uint64_t left = left_size(count);
+    uint64_t left = gm_opening_left_count(count);
     value_take(n, first, left, cv);
     value_take(n, first + left, count - left, right);
     gm_blake3_tree_parent(&n->tree, cv, cv, right, 0);
@@ -71,7 +63,7 @@ static void visit(struct narrow *n, uint64_t first, uint64_t count)
         gm_buf_append(n->out_data, n->data, count * GM_TILE_BYTES);
         n->data += count * GM_TILE_BYTES;
     } else {
-        uint64_t left = left_size(count);
+        uint64_t left = gm_opening_left_count(count);
         visit(n, first, left);
         visit(n, first + left, count - left);
     }

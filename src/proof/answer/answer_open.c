@@ -242,7 +242,7 @@ enum gm_status gm_answer_chunk_hashes(const struct gm_program *program, struct g
 {
     struct gm_audit_need need = {.iteration = at.iteration,
                                  .value = at.value,
-                                 .layout = gm_audit_layout(&program->values[at.value])};
+                                 .layout = gm_tensor_layout_of(&program->values[at.value])};
     const struct gm_audit_needs needs = {.count = 1, .needs = &need};
     struct opener opener = {.need = &need};
     struct opening opening = {&needs, &opener, gm_mem_new(SLICE_BYTES, 1)};

@@ -41,7 +41,7 @@ static void find_place(struct gm_answer_shape *shape, const struct gm_audit_case
         !gm_audit_committed(program, (uint32_t)work->bad_op, (uint32_t)work->bad_output))
         return;
     gm_value value = node->output_first + (uint32_t)work->bad_output;
-    if (work->bad_tile >= gm_audit_layout(&program->values[value]).tile_count)
+    if (work->bad_tile >= gm_tensor_layout_of(&program->values[value]).tile_count)
         return;
     shape->has_place = true;
     shape->place = (struct gm_audit_tile){.iteration = work->bad_iteration,

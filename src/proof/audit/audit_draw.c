@@ -133,7 +133,7 @@ static enum gm_status draw_full_set(struct draw *d, struct gm_error *err)
                 const struct gm_tensor_desc *desc =
                     &program->values[program->nodes[node].output_first + j];
                 struct gm_audit_tile tile = {.iteration = t, .node = node, .output = j};
-                tile.chunk = next_below(d, gm_audit_layout(desc).tile_count);
+                tile.chunk = next_below(d, gm_tensor_layout_of(desc).tile_count);
                 tile.strip = next_strip(d, &tile);
                 GM_TRY(add(d, &tile, &taken, err));
                 d->out->left_out += !taken;
@@ -247,7 +247,7 @@ static struct gm_audit_tile tile_at(const struct draw *d, const struct gm_audit_
     const struct gm_program *program = d->view.program;
     struct place rest = {place, UINT64_MAX};
     struct gm_audit_tile tile = tile_of(d, at);
-    tile.chunk = part_of(&rest, gm_audit_layout(&program->values[at->value]).tile_count);
+    tile.chunk = part_of(&rest, gm_tensor_layout_of(&program->values[at->value]).tile_count);
     tile.strip = (uint32_t)part_of(&rest, gm_cone_strips(program, at->value, tile.chunk));
     return tile;
 }
@@ -282,7 +282,7 @@ static enum gm_status add_number(struct draw *d, const struct gm_audit_tile *of,
                                  struct gm_error *err)
 {
     const struct gm_program *program = d->view.program;
-    const struct gm_tile_layout layout = gm_audit_layout(&program->values[statistic]);
+    const struct gm_tile_layout layout = gm_tensor_layout_of(&program->values[statistic]);
     const struct gm_region region = gm_cone_region(
         program, program->nodes[of->node].output_first + of->output, of->chunk, of->strip);
     const uint64_t number = region.row_first + next_below(d, region.row_count);
@@ -348,7 +348,8 @@ static enum gm_status draw_trail(struct draw *d, struct gm_error *err)
 static uint64_t output_chunks(const struct gm_program *program, uint32_t output)
 {
     const gm_value value = program->outputs[output].value;
-    return value < program->input_count ? 0 : gm_audit_layout(&program->values[value]).tile_count;
+    return value < program->input_count ? 0
+                                        : gm_tensor_layout_of(&program->values[value]).tile_count;
 }
 
 /* One of the `chunks` of all outputs, each as likely. A dear one is drawn again. */

@@ -50,8 +50,8 @@ static uint64_t committed_chunks(const struct gm_program *program, uint32_t node
     uint64_t chunks = 0;
     for (uint32_t j = 0; j < gm_op_find(program->nodes[node].op)->output_count; j++) {
         if (gm_audit_committed(program, node, j))
-            chunks +=
-                gm_audit_layout(&program->values[program->nodes[node].output_first + j]).tile_count;
+            chunks += gm_tensor_layout_of(&program->values[program->nodes[node].output_first + j])
+                          .tile_count;
     }
     return chunks;
 }
@@ -124,7 +124,7 @@ void gm_audit_group_chunk(const struct gm_audit_view *view, const struct gm_audi
         if (!gm_audit_committed(program, group->node, j))
             continue;
         gm_value value = program->nodes[group->node].output_first + j;
-        uint64_t count = gm_audit_layout(&program->values[value]).tile_count;
+        uint64_t count = gm_tensor_layout_of(&program->values[value]).tile_count;
         if (at < count) {
             *output = j;
             *chunk = at;

@@ -60,7 +60,7 @@ static enum gm_status insert(struct gm_audit_needs *needs, const struct gm_audit
     needs->needs[place] =
         (struct gm_audit_need){.iteration = iteration,
                                .value = value,
-                               .layout = gm_audit_layout(&view->program->values[value])};
+                               .layout = gm_tensor_layout_of(&view->program->values[value])};
     needs->count++;
     return GM_OK;
 }

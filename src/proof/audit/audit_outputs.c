@@ -13,7 +13,7 @@ static enum gm_status made_root(const struct gm_audit_view *view, const struct g
                                 struct gm_error *err)
 {
     const struct gm_tensor_desc *desc = &view->program->inputs[origin->value].desc;
-    struct gm_tile_layout layout = gm_audit_layout(desc);
+    struct gm_tile_layout layout = gm_tensor_layout_of(desc);
     struct gm_region whole = gm_region_whole(desc);
     if (layout.data_bytes > GM_AUDIT_TILE_MEMORY_MAX)
         return gm_error_set(err, GM_LIMIT, "audit: an output that is a slice is too large");

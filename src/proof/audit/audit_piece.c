@@ -10,23 +10,19 @@
 
 enum { WORDS = GM_TILE_BYTES / 4 };
 
-static gm_value value_of(const struct gm_program *program, const struct gm_audit_tile *tile)
-{
-    return program->nodes[tile->node].output_first + tile->output;
-}
-
 /* Words of the chunk that the tile is about. */
 static struct gm_cone_words words_of(const struct gm_program *program,
                                      const struct gm_audit_tile *tile)
 {
-    return gm_cone_strip_words(program, value_of(program, tile), tile->chunk, tile->strip);
+    return gm_cone_strip_words(program, gm_audit_tile_value(program, tile), tile->chunk,
+                               tile->strip);
 }
 
 const uint8_t *gm_audit_chunk(const struct gm_audit_ground *ground,
                               const struct gm_audit_tile *tile)
 {
-    const struct gm_audit_need *need =
-        gm_audit_need_find(ground->needs, tile->iteration, value_of(ground->view->program, tile));
+    const struct gm_audit_need *need = gm_audit_need_find(
+        ground->needs, tile->iteration, gm_audit_tile_value(ground->view->program, tile));
     const uint8_t *at = need->data.data;
     for (uint32_t i = 0;; i++) {
         const struct gm_chunk_run *run = &need->runs.runs[i];
@@ -85,7 +81,7 @@ enum gm_status gm_audit_tile_check(struct gm_audit_ground *ground, const struct 
     const struct gm_program *program = ground->view->program;
     uint8_t chunk[GM_TILE_BYTES];
     struct gm_cone *cone;
-    gm_value value = value_of(program, tile);
+    gm_value value = gm_audit_tile_value(program, tile);
     GM_TRY(gm_cone_strip_new(program, value, tile->chunk, tile->strip, &cone, err));
     GM_TRY(run_and_free(ground, tile->iteration, cone, NULL, chunk, out, err));
     compare(ground, tile, chunk, GM_FRAUD_TILE, out);
@@ -99,7 +95,7 @@ enum gm_status gm_audit_sum_check(struct gm_audit_ground *ground, const struct g
     const struct gm_program *program = ground->view->program;
     uint8_t chunk[GM_TILE_BYTES];
     struct gm_cone *cone;
-    gm_value value = value_of(program, tile);
+    gm_value value = gm_audit_tile_value(program, tile);
     GM_TRY(gm_cone_end_new(program, value, tile->chunk, tile->strip, &cone, err));
     GM_TRY(run_and_free(ground, tile->iteration, cone, states, chunk, out, err));
     compare(ground, tile, chunk, GM_FRAUD_SUM, out);
@@ -116,8 +112,8 @@ static void compare_states(const struct gm_program *program, const struct gm_aud
         uint32_t f = gm_load_u32(stated + 4 * i);
         if (e == f || (is_nan(e) && is_nan(f)))
             continue;
-        uint32_t element =
-            gm_cone_state_element(program, value_of(program, tile), tile->chunk, tile->strip, i);
+        uint32_t element = gm_cone_state_element(program, gm_audit_tile_value(program, tile),
+                                                 tile->chunk, tile->strip, i);
         found(out, GM_FRAUD_STAGE, element, e, f);
         return;
     }
@@ -129,7 +125,7 @@ enum gm_status gm_audit_stage_check(struct gm_audit_ground *ground,
                                     struct gm_audit_finding *out, struct gm_error *err)
 {
     const struct gm_program *program = ground->view->program;
-    const gm_value value = value_of(program, tile);
+    const gm_value value = gm_audit_tile_value(program, tile);
     const uint32_t size_bytes =
         gm_cone_stages(program, value, tile->chunk, tile->strip).state_bytes;
     struct gm_cone *cone;
@@ -158,7 +154,7 @@ enum gm_status gm_audit_piece_check(struct gm_audit_ground *ground,
 {
     const struct gm_program *program = ground->view->program;
     const struct gm_cone_stages stages =
-        gm_cone_stages(program, value_of(program, tile), tile->chunk, tile->strip);
+        gm_cone_stages(program, gm_audit_tile_value(program, tile), tile->chunk, tile->strip);
     if (stages.count == 0)
         return gm_audit_tile_check(ground, tile, out, err);
     GM_TRY(gm_audit_sum_check(ground, tile, states, out, err));
@@ -175,7 +171,7 @@ void gm_audit_place_check(struct gm_audit_ground *ground, const struct gm_audit_
 {
     const struct gm_program *program = ground->view->program;
     const uint8_t *chunk = gm_audit_chunk(ground, tile);
-    bool reals = program->values[value_of(program, tile)].dtype == GM_DTYPE_F32;
+    bool reals = program->values[gm_audit_tile_value(program, tile)].dtype == GM_DTYPE_F32;
     for (uint32_t i = 0; i < WORDS && reals; i++) {
         if ((gm_load_u32(chunk + 4 * i) & 0x7f800000) == 0x7f800000)
             return;
@@ -186,8 +182,8 @@ void gm_audit_place_check(struct gm_audit_ground *ground, const struct gm_audit_
 void gm_audit_element_place(const struct gm_program *program, const struct gm_audit_tile *tile,
                             uint32_t element, uint64_t *row, uint64_t *column)
 {
-    const struct gm_tensor_desc *desc = &program->values[value_of(program, tile)];
-    struct gm_tile_layout layout = gm_audit_layout(desc);
+    const struct gm_tensor_desc *desc = &program->values[gm_audit_tile_value(program, tile)];
+    struct gm_tile_layout layout = gm_tensor_layout_of(desc);
     if (layout.tiled) {
         *row = tile->chunk / layout.tile_columns * GM_TILE_SIDE + element / GM_TILE_SIDE;
         *column = tile->chunk % layout.tile_columns * GM_TILE_SIDE + element % GM_TILE_SIDE;
@@ -202,7 +198,7 @@ void gm_audit_element_place(const struct gm_program *program, const struct gm_au
 void gm_audit_finding_text(const struct gm_program *program, const struct gm_audit_tile *tile,
                            const struct gm_audit_finding *finding, char *out, size_t size_bytes)
 {
-    const struct gm_tensor_desc *desc = &program->values[value_of(program, tile)];
+    const struct gm_tensor_desc *desc = &program->values[gm_audit_tile_value(program, tile)];
     const char *name = gm_op_find(program->nodes[tile->node].op)->name;
     char piece[64] = "";
     uint64_t row, column;

@@ -54,4 +54,10 @@ enum gm_status gm_audit_outputs_root(const struct gm_answer_shape *shape,
                                      struct gm_bytes roots, struct gm_hash *out,
                                      struct gm_error *err) GM_MUST_USE;
 
+static inline gm_value gm_audit_tile_value(const struct gm_program *program,
+                                           const struct gm_audit_tile *tile)
+{
+    return program->nodes[tile->node].output_first + tile->output;
+}
+
 #endif

@@ -13,7 +13,7 @@ static bool chunk_exists(const struct gm_program *program, const struct gm_audit
     return chunk->output < gm_op_find(node->op)->output_count &&
            gm_audit_committed(program, chunk->node, chunk->output) &&
            chunk->chunk <
-               gm_audit_layout(&program->values[node->output_first + chunk->output]).tile_count;
+               gm_tensor_layout_of(&program->values[node->output_first + chunk->output]).tile_count;
 }
 
 static enum gm_status chunk_cost_check(const struct gm_program *program, gm_value value,

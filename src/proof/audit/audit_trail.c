@@ -21,11 +21,6 @@ struct trail {
     struct gm_audit_value *list;
 };
 
-static uint32_t output_count(const struct gm_node *node)
-{
-    return gm_op_find(node->op)->output_count;
-}
-
 bool gm_audit_is_of_logits(const struct gm_audit_view *view, gm_value value)
 {
     const uint32_t node = view->producers[value];
@@ -52,7 +47,7 @@ static void task_specific_values_mark(struct trail *t)
         bool own = false;
         for (uint32_t i = 0; i < node->input_count; i++)
             own = own || t->own[node->inputs[i]];
-        for (uint32_t j = 0; j < output_count(node); j++)
+        for (uint32_t j = 0; j < gm_node_output_count(node); j++)
             t->own[node->output_first + j] = own;
     }
 }
@@ -116,11 +111,11 @@ static enum gm_status iteration_walk_back(struct trail *t, struct gm_error *err)
         const struct gm_node *node = &program->nodes[n];
         bool *wanted = &t->wanted[node->output_first];
         bool any = false;
-        for (uint32_t j = 0; j < output_count(node); j++)
+        for (uint32_t j = 0; j < gm_node_output_count(node); j++)
             any = any || wanted[j];
         if (!any)
             continue;
-        for (uint32_t j = 0; j < output_count(node); j++) {
+        for (uint32_t j = 0; j < gm_node_output_count(node); j++) {
             /* An unused loss is skipped, since checking it would reveal all logits, and no gradient
                depends on it. */
             const bool unread_loss =

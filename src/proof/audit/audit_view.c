@@ -9,11 +9,6 @@ bool gm_audit_committed(const struct gm_program *program, uint32_t node, uint32_
     return (program->nodes[node].commit >> output & 1) != 0;
 }
 
-static uint32_t output_count(const struct gm_node *node)
-{
-    return gm_op_find(node->op)->output_count;
-}
-
 static void fill(struct gm_audit_view *view)
 {
     const struct gm_program *program = view->program;
@@ -22,7 +17,7 @@ static void fill(struct gm_audit_view *view)
     for (uint32_t i = 0; i < program->input_count; i++)
         view->carries[i] = GM_AUDIT_NOTHING;
     for (uint32_t n = 0; n < program->node_count; n++) {
-        for (uint32_t j = 0; j < output_count(&program->nodes[n]); j++) {
+        for (uint32_t j = 0; j < gm_node_output_count(&program->nodes[n]); j++) {
             view->producers[program->nodes[n].output_first + j] = n;
             view->record_count += gm_audit_committed(program, n, j);
         }
@@ -84,13 +79,4 @@ struct gm_audit_origin gm_audit_origin_of(const struct gm_audit_view *view, uint
     }
     return (struct gm_audit_origin){
         .is_record = value >= input_count, .iteration = iteration, .value = value};
-}
-
-struct gm_tile_layout gm_audit_layout(const struct gm_tensor_desc *desc)
-{
-    struct gm_tile_layout layout;
-    enum gm_status status = gm_tensor_layout(desc, &layout, NULL);
-    assert(status == GM_OK && layout.tile_count > 0);
-    (void)status;
-    return layout;
 }

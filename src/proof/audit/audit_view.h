@@ -39,7 +39,4 @@ struct gm_audit_origin {
 struct gm_audit_origin gm_audit_origin_of(const struct gm_audit_view *view, uint64_t iteration,
                                           gm_value value);
 
-/* The blob of a value. Descriptions of a program's values are valid and not empty: cannot fail. */
-struct gm_tile_layout gm_audit_layout(const struct gm_tensor_desc *desc);
-
 #endif

@@ -138,10 +138,11 @@ static enum gm_status make_leaves(struct gm_cone_builder *b, struct gm_error *er
     for (const struct gm_cone_leaf *leaf = cone->leaves; leaf < cone->leaves + cone->leaf_count;
          leaf++) {
         if (!leaf->sparse)
-            cone->leaf_bytes = gm_cone_sum(
+            cone->leaf_bytes = gm_u64_saturating_add(
                 cone->leaf_bytes, gm_cone_region_bytes(b->program, leaf->value, &leaf->region));
     }
-    cone->bytes = gm_cone_sum(cone->bytes, gm_cone_sum(cone->leaf_bytes, b->workspace_bytes));
+    cone->bytes = gm_u64_saturating_add(
+        cone->bytes, gm_u64_saturating_add(cone->leaf_bytes, b->workspace_bytes));
     return GM_OK;
 }
 

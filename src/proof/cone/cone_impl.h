@@ -106,13 +106,6 @@ enum gm_status gm_cone_step_add(struct gm_cone_builder *builder, gm_value value,
                                 const struct gm_region *region, struct gm_cone_goal goal,
                                 struct gm_error *err) GM_MUST_USE;
 
-/* What slot `slot` of a node stands for. */
-static inline gm_value gm_cone_slot(const struct gm_node *node, uint32_t slot)
-{
-    return slot < node->input_count ? node->inputs[slot]
-                                    : node->output_first + (slot - node->input_count);
-}
-
 /* Number of the small call's tensor that the operand goes to. */
 static inline uint32_t gm_cone_target(const struct gm_cone_step *step,
                                       const struct gm_part_operand *operand)
@@ -120,11 +113,6 @@ static inline uint32_t gm_cone_target(const struct gm_cone_step *step,
     return operand->slot < step->node->input_count || gm_part_is_direct(&step->part)
                ? operand->to
                : step->part.small.input_count + (operand->slot - step->node->input_count);
-}
-
-static inline uint64_t gm_cone_sum(uint64_t a, uint64_t b)
-{
-    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
 }
 
 static inline uint64_t gm_cone_region_bytes(const struct gm_program *program, gm_value value,
@@ -148,5 +136,10 @@ struct gm_cone_run_state {
 uint32_t gm_cone_piece_at(const struct gm_cone *cone, gm_value value, uint64_t row, uint64_t col);
 enum gm_status gm_cone_step_run(struct gm_cone_run_state *run, const struct gm_cone_step *step,
                                 struct gm_error *err) GM_MUST_USE;
+
+static inline enum gm_status gm_cone_no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "no memory to compute a cone");
+}
 
 #endif

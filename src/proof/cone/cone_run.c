@@ -13,11 +13,6 @@ static size_t element_bytes(const struct gm_cone *cone, gm_value value)
     return gm_dtype_size_bytes(cone->program->values[value].dtype);
 }
 
-static enum gm_status no_memory(struct gm_error *err)
-{
-    return gm_error_set(err, GM_NO_MEMORY, "no memory to compute a cone");
-}
-
 static enum gm_status make_blocks(struct gm_cone_run_state *run, struct gm_error *err)
 {
     const struct gm_cone *cone = run->cone;
@@ -26,7 +21,7 @@ static enum gm_status make_blocks(struct gm_cone_run_state *run, struct gm_error
         run->blocks[i] =
             gm_mem_new(gm_region_count(&piece->region), element_bytes(cone, piece->value));
         if (run->blocks[i] == NULL)
-            return no_memory(err);
+            return gm_cone_no_memory(err);
         if (piece->leaf != UINT32_MAX)
             GM_TRY(run->source->leaf(run->source->ctx, piece->leaf, &piece->region, run->blocks[i],
                                      err));
@@ -44,7 +39,7 @@ static enum gm_status run_begin(struct gm_cone_run_state *run, const struct gm_c
     run->blocks = gm_mem_new(cone->piece_count, sizeof *run->blocks);
     run->states = gm_mem_new(cone->state_floats, sizeof *run->states);
     if (run->blocks == NULL || run->states == NULL)
-        return no_memory(err);
+        return gm_cone_no_memory(err);
     if (states != NULL)
         memcpy(run->states, states, cone->state_floats * sizeof *run->states);
     GM_TRY(make_blocks(run, err));

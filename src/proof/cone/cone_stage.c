@@ -1,6 +1,7 @@
 /* Long sums, stage by stage. */
 #include <inttypes.h>
 
+#include "base/mem.h"
 #include "proof/cone/cone_impl.h"
 
 enum { PER_CHUNK = GM_TILE_BYTES / sizeof(float) };
@@ -53,7 +54,7 @@ static enum gm_status make(const struct gm_program *program, gm_value value, uin
     const struct gm_region region = gm_cone_strip_region(program, value, chunk, strip);
     (*out)->state_floats = gm_region_count(&region) * stages.state_words *
                            (goal.extent == GM_PART_END ? stages.count : 1);
-    (*out)->bytes = gm_cone_sum((*out)->bytes, (*out)->state_floats * sizeof(float));
+    (*out)->bytes = gm_u64_saturating_add((*out)->bytes, (*out)->state_floats * sizeof(float));
     return GM_OK;
 }
 

@@ -33,7 +33,7 @@ static enum gm_status check_operand(const struct gm_cone_step *step, struct gm_p
     bool to_input = o->slot < step->node->input_count || gm_part_is_direct(part);
     if (o->slot >= slots || (to_input && o->to >= part->small.input_count))
         return wrong_rule(part, "an operand of no input", err);
-    const struct gm_tensor_desc *value = &values[gm_cone_slot(step->node, o->slot)];
+    const struct gm_tensor_desc *value = &values[gm_node_slot_value(step->node, o->slot)];
     uint64_t rows = o->view_cols == 0 ? 0 : gm_tensor_count(value) / o->view_cols;
     if (rows * o->view_cols != gm_tensor_count(value) || !fits(&o->region, rows, o->view_cols))
         return wrong_rule(part, "an operand beyond its value", err);
@@ -74,7 +74,7 @@ static uint64_t operand_bytes(const struct gm_part *part)
 {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < part->small.input_count; i++)
-        bytes = gm_cone_sum(bytes, gm_tensor_size_bytes(&part->shapes[i]));
+        bytes = gm_u64_saturating_add(bytes, gm_tensor_size_bytes(&part->shapes[i]));
     return bytes;
 }
 
@@ -103,10 +103,10 @@ static enum gm_status check_call(struct gm_cone_step *step, uint64_t *bytes, uin
         !fits(&place, gm_tensor_count(out) / part->out_cols, part->out_cols))
         return wrong_rule(part, "its output has not what is wanted", err);
     for (uint32_t j = 0; j < part->desc->output_count; j++)
-        *bytes = gm_cone_sum(*bytes, gm_tensor_size_bytes(&outputs[j]));
+        *bytes = gm_u64_saturating_add(*bytes, gm_tensor_size_bytes(&outputs[j]));
     struct gm_lowered lowered;
     gm_lower(small, part->shapes, &lowered);
-    *bytes = gm_cone_sum(*bytes, lowered.scratch_bytes);
+    *bytes = gm_u64_saturating_add(*bytes, lowered.scratch_bytes);
     *flops = part->flops != 0 ? part->flops : part->desc->flops(&call, outputs);
     return check_runs(part, &lowered, err);
 }
@@ -143,7 +143,7 @@ enum gm_status gm_cone_step_add(struct gm_cone_builder *b, gm_value value,
     step->node = gm_program_writer(b->program, value);
     const uint32_t slots = step->node->input_count + gm_op_find(step->node->op)->output_count;
     for (uint32_t slot = 0; slot < slots; slot++) {
-        const gm_value named = gm_cone_slot(step->node, slot);
+        const gm_value named = gm_node_slot_value(step->node, slot);
         if (b->first[named] == UINT32_MAX)
             b->known[named] = gm_cone_is_leaf(b->program, named);
     }
@@ -159,11 +159,12 @@ enum gm_status gm_cone_step_add(struct gm_cone_builder *b, gm_value value,
     for (uint32_t i = 0; i < part->operand_count; i++) {
         struct gm_part_operand *operand = &part->operands[i];
         GM_TRY(check_operand(step, operand, b->program->values, err));
-        GM_TRY(gm_cone_want_operand(b, operand, gm_cone_slot(step->node, operand->slot), err));
+        GM_TRY(
+            gm_cone_want_operand(b, operand, gm_node_slot_value(step->node, operand->slot), err));
     }
     b->workspace_bytes = bytes > b->workspace_bytes ? bytes : b->workspace_bytes;
-    b->cone->flops = gm_cone_sum(b->cone->flops, flops);
-    b->cone->bytes =
-        gm_cone_sum(b->cone->bytes, gm_cone_region_bytes(b->program, value, &part->wanted));
+    b->cone->flops = gm_u64_saturating_add(b->cone->flops, flops);
+    b->cone->bytes = gm_u64_saturating_add(b->cone->bytes,
+                                           gm_cone_region_bytes(b->program, value, &part->wanted));
     return GM_OK;
 }

@@ -18,11 +18,6 @@ struct work {
     uint8_t *scratch;
 };
 
-static enum gm_status no_memory(struct gm_error *err)
-{
-    return gm_error_set(err, GM_NO_MEMORY, "no memory to compute a cone");
-}
-
 static enum gm_status work_init(struct work *work, struct gm_cone_run_state *run,
                                 const struct gm_cone_step *step, struct gm_error *err)
 {
@@ -34,7 +29,7 @@ static enum gm_status work_init(struct work *work, struct gm_cone_run_state *run
         const struct gm_tensor_desc *shape = &part->shapes[i];
         work->slots[i] = gm_mem_new(gm_tensor_count(shape), gm_dtype_size_bytes(shape->dtype));
         if (work->slots[i] == NULL)
-            return no_memory(err);
+            return gm_cone_no_memory(err);
     }
     return GM_OK;
 }
@@ -83,7 +78,7 @@ static enum gm_status gather(struct work *work, const struct gm_part_operand *op
     const struct gm_tensor_desc *small = &work->step->part.shapes[target];
     uint64_t cols = operand->at_cols == 0 ? gm_tensor_cols(small) : operand->at_cols;
     size_t size_bytes = gm_dtype_size_bytes(small->dtype);
-    gm_value value = gm_cone_slot(work->step->node, operand->slot);
+    gm_value value = gm_node_slot_value(work->step->node, operand->slot);
     const struct gm_region *r = &operand->region;
     for (uint64_t i = 0; i < r->row_count; i++) {
         uint64_t to = (operand->at_row + i) * cols + operand->at_col;
@@ -122,7 +117,7 @@ static enum gm_status gather_rows(struct work *work, const struct gm_part_operan
     const struct gm_cone_source *source = work->run->source;
     const struct gm_tensor_desc *small = &work->step->part.shapes[operand->to];
     uint32_t leaf =
-        sparse_leaf(cone, gm_cone_slot(work->step->node, operand->slot), &operand->region);
+        sparse_leaf(cone, gm_node_slot_value(work->step->node, operand->slot), &operand->region);
     uint32_t *index = work->slots[operand->index_slot];
     uint8_t *out = work->slots[operand->to];
     const struct gm_part_entry *entry = &operand->entry;
@@ -229,7 +224,7 @@ static enum gm_status slots_widen(struct work *work, struct gm_error *err)
             continue;
         float *wide = gm_mem_new(count, sizeof *wide);
         if (wide == NULL)
-            return no_memory(err);
+            return gm_cone_no_memory(err);
         gm_halves_widen(shape->dtype, work->slots[i], count, wide);
         gm_mem_free(work->slots[i]);
         work->slots[i] = wide;
@@ -266,7 +261,7 @@ static enum gm_status compute(struct work *work, struct gm_error *err)
     gm_lower(&part->small, part->shapes, &lowered);
     work->scratch = gm_mem_new(lowered.scratch_bytes, 1);
     if (work->scratch == NULL)
-        return no_memory(err);
+        return gm_cone_no_memory(err);
     launch_all(work, &lowered);
     take_wanted(work);
     return GM_OK;

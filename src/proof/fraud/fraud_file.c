@@ -172,14 +172,6 @@ static enum gm_status read_opening(struct gm_cbor_reader *r, struct gm_fraud_ope
     return gm_cbor_end(r);
 }
 
-static enum gm_status read_u32(struct gm_cbor_reader *r, const char *field, uint32_t *out)
-{
-    uint64_t number;
-    GM_TRY(gm_cbor_read_u64_max(r, field, UINT32_MAX, &number));
-    *out = (uint32_t)number;
-    return GM_OK;
-}
-
 static enum gm_status read_tile(struct gm_cbor_reader *r, struct gm_fraud_file *file)
 {
     GM_TRY(gm_cbor_map_key(r, KEY_TILE, "tile"));
@@ -187,10 +179,10 @@ static enum gm_status read_tile(struct gm_cbor_reader *r, struct gm_fraud_file *
         return gm_cbor_read_null(r, "tile");
     GM_TRY(begin_parts(r, "tile", TILE_PARTS));
     GM_TRY(gm_cbor_read_u64(r, "iteration", &file->tile.iteration));
-    GM_TRY(read_u32(r, "operation", &file->tile.node));
-    GM_TRY(read_u32(r, "output", &file->tile.output));
+    GM_TRY(gm_cbor_read_u32(r, "operation", &file->tile.node));
+    GM_TRY(gm_cbor_read_u32(r, "output", &file->tile.output));
     GM_TRY(gm_cbor_read_u64(r, "chunk", &file->tile.chunk));
-    GM_TRY(read_u32(r, "strip", &file->tile.strip));
+    GM_TRY(gm_cbor_read_u32(r, "strip", &file->tile.strip));
     return gm_cbor_end(r);
 }
 
@@ -228,7 +220,7 @@ static enum gm_status read_what(struct gm_cbor_reader *r, struct gm_fraud_file *
     GM_TRY(read_tile(r, file));
     GM_TRY(gm_cbor_map_key(r, KEY_STAGE, "stage"));
     if (file->kind == GM_FRAUD_STAGE)
-        return read_u32(r, "stage", &file->stage);
+        return gm_cbor_read_u32(r, "stage", &file->stage);
     return gm_cbor_read_null(r, "stage");
 }
 
@@ -331,7 +323,7 @@ static enum gm_status read_file(struct gm_cbor_reader *r, struct gm_fraud_file *
     GM_TRY(gm_cbor_map_key(r, KEY_BLOBS, "blobs"));
     GM_TRY(gm_fraud_blobs_decode(r, GM_FRAUD_BLOBS_MAX, &file->blobs));
     GM_TRY(gm_cbor_map_key(r, KEY_POINT, "point"));
-    GM_TRY(read_u32(r, "point", &file->point));
+    GM_TRY(gm_cbor_read_u32(r, "point", &file->point));
     if (file->point != 0 && !gm_fraud_has_stated(file->kind))
         return gm_error_set(r->err, GM_INVALID, "point: %" PRIu32 ", expected 0", file->point);
     GM_TRY(gm_cbor_end(r));

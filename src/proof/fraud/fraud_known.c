@@ -16,7 +16,7 @@ static bool input_size(const struct gm_task *task, const struct gm_program *prog
 {
     const struct gm_task_input *at = &task->inputs[input];
     if (at->kind == GM_TASK_INPUT_TENSOR && gm_hash_equal(&at->root, root)) {
-        *size_bytes = gm_audit_layout(&program->inputs[input].desc).blob_bytes;
+        *size_bytes = gm_tensor_layout_of(&program->inputs[input].desc).blob_bytes;
         return true;
     }
     if (at->kind == GM_TASK_INPUT_SLICE && gm_hash_equal(&at->slice.root, root)) {

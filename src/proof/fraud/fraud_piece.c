@@ -5,11 +5,6 @@
 #include "proof/fraud/fraud_file.h"
 #include "proof/operation.h"
 
-static gm_value value_of(const struct gm_program *program, const struct gm_audit_tile *tile)
-{
-    return program->nodes[tile->node].output_first + tile->output;
-}
-
 enum gm_status gm_fraud_piece_valid(const struct gm_fraud_piece *piece,
                                     const struct gm_program *program, uint64_t iterations,
                                     struct gm_error *err)
@@ -21,9 +16,10 @@ enum gm_status gm_fraud_piece_valid(const struct gm_fraud_piece *piece,
                   tile->output < gm_op_find(program->nodes[tile->node].op)->output_count &&
                   gm_audit_committed(program, tile->node, tile->output);
     if (!exists ||
-        tile->chunk >= gm_audit_layout(&program->values[value_of(program, tile)]).tile_count ||
-        (tile->strip != 0 &&
-         !gm_cone_strip_exists(program, value_of(program, tile), tile->chunk, tile->strip)))
+        tile->chunk >=
+            gm_tensor_layout_of(&program->values[gm_audit_tile_value(program, tile)]).tile_count ||
+        (tile->strip != 0 && !gm_cone_strip_exists(program, gm_audit_tile_value(program, tile),
+                                                   tile->chunk, tile->strip)))
         return gm_error_set(err, GM_INVALID, "fraud proof: the trace has no such tile");
     uint32_t stages = gm_answer_stages(program, tile).count;
     if (gm_fraud_has_stated(piece->kind) && piece->stage >= stages)
@@ -37,7 +33,7 @@ enum gm_status gm_fraud_piece_cone(const struct gm_fraud_piece *piece,
                                    const struct gm_program *program, struct gm_cone **out,
                                    struct gm_error *err)
 {
-    gm_value value = value_of(program, &piece->tile);
+    gm_value value = gm_audit_tile_value(program, &piece->tile);
     uint64_t chunk = piece->tile.chunk;
     *out = NULL;
     switch (piece->kind) {
@@ -61,8 +57,8 @@ enum gm_status gm_fraud_piece_needs(const struct gm_fraud_piece *piece,
     if (!gm_fraud_has_tile(piece->kind))
         return GM_OK;
     if (piece->kind != GM_FRAUD_STAGE)
-        GM_TRY(gm_audit_needs_add(needs, view, tile->iteration, value_of(view->program, tile),
-                                  tile->chunk, 1, err));
+        GM_TRY(gm_audit_needs_add(needs, view, tile->iteration,
+                                  gm_audit_tile_value(view->program, tile), tile->chunk, 1, err));
     GM_TRY(gm_fraud_piece_cone(piece, view->program, &cone, err));
     if (cone == NULL)
         return GM_OK;

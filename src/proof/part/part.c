@@ -53,12 +53,6 @@ void gm_part_answer(struct gm_part *part)
     RULES[part->node->op](part);
 }
 
-static const struct gm_tensor_desc *desc_of(const struct gm_part *part, uint32_t slot)
-{
-    uint32_t inputs = part->node->input_count;
-    return slot < inputs ? part->inputs[slot] : &part->outputs[slot - inputs];
-}
-
 struct gm_part_operand *gm_part_operand(struct gm_part *part, uint32_t slot,
                                         struct gm_region region, uint64_t at_row, uint64_t at_col)
 {
@@ -66,7 +60,7 @@ struct gm_part_operand *gm_part_operand(struct gm_part *part, uint32_t slot,
     struct gm_part_operand *operand = &part->operands[part->operand_count++];
     *operand = (struct gm_part_operand){.slot = slot,
                                         .to = slot,
-                                        .view_cols = gm_tensor_cols(desc_of(part, slot)),
+                                        .view_cols = gm_tensor_cols(gm_part_slot_desc(part, slot)),
                                         .region = region,
                                         .at_row = at_row,
                                         .at_col = at_col};
@@ -76,13 +70,13 @@ struct gm_part_operand *gm_part_operand(struct gm_part *part, uint32_t slot,
 void gm_part_shape(struct gm_part *part, uint32_t slot, uint32_t rank, const uint64_t *dims)
 {
     part->shapes[slot] =
-        gm_tensor_desc_make(gm_quant_decoded(desc_of(part, slot)).dtype, rank, dims);
+        gm_tensor_desc_make(gm_quant_decoded(gm_part_slot_desc(part, slot)).dtype, rank, dims);
 }
 
 void gm_part_take(struct gm_part *part, uint32_t slot, struct gm_region region)
 {
     const uint64_t dims[2] = {region.row_count, region.col_count};
-    bool vector = desc_of(part, slot)->rank == 1;
+    bool vector = gm_part_slot_desc(part, slot)->rank == 1;
     gm_part_shape(part, slot, vector ? 1 : 2, vector ? dims + 1 : dims);
     gm_part_operand(part, slot, region, 0, 0);
 }
@@ -92,12 +86,12 @@ void gm_part_take_flat(struct gm_part *part, uint32_t slot, uint64_t first, uint
     gm_part_shape(part, slot, 1, &count);
     struct gm_part_operand *operand =
         gm_part_operand(part, slot, (struct gm_region){0, 1, first, count}, 0, 0);
-    operand->view_cols = gm_tensor_count(desc_of(part, slot));
+    operand->view_cols = gm_tensor_count(gm_part_slot_desc(part, slot));
 }
 
 void gm_part_take_whole(struct gm_part *part, uint32_t slot)
 {
-    gm_part_operand(part, slot, gm_region_whole(desc_of(part, slot)), 0, 0);
+    gm_part_operand(part, slot, gm_region_whole(gm_part_slot_desc(part, slot)), 0, 0);
 }
 
 void gm_part_whole(struct gm_part *part)

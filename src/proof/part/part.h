@@ -191,4 +191,11 @@ static inline struct gm_region gm_part_cols(uint64_t rows, uint64_t first, uint6
     return (struct gm_region){0, rows, first, count};
 }
 
+static inline const struct gm_tensor_desc *gm_part_slot_desc(const struct gm_part *part,
+                                                             uint32_t slot)
+{
+    uint32_t inputs = part->node->input_count;
+    return slot < inputs ? part->inputs[slot] : &part->outputs[slot - inputs];
+}
+
 #endif

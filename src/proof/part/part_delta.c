@@ -75,12 +75,6 @@ static struct range key_heads_of(const struct box *box)
 
 /* ---- operands ---- */
 
-static const struct gm_tensor_desc *slot_desc(const struct gm_part *part, uint32_t slot)
-{
-    const uint32_t inputs = part->node->input_count;
-    return slot < inputs ? part->inputs[slot] : &part->outputs[slot - inputs];
-}
-
 /* Starts a rule by giving every cropped tensor one row per token of the box. Tensors of states are
    reshaped later, when they are selected. */
 static void cropped_tensors_init(struct gm_part *part, const struct box *box,
@@ -89,7 +83,7 @@ static void cropped_tensors_init(struct gm_part *part, const struct box *box,
     part->compute = compute;
     part->small.input_count = part->node->input_count + part->desc->output_count;
     for (uint32_t slot = 0; slot < part->small.input_count; slot++) {
-        const struct gm_tensor_desc *desc = slot_desc(part, slot);
+        const struct gm_tensor_desc *desc = gm_part_slot_desc(part, slot);
         gm_part_shape(
             part, slot, 2,
             (uint64_t[]){range_size(box->rows), desc->rank > 2 ? gm_tensor_cols(desc) : 1});

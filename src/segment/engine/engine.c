@@ -10,11 +10,6 @@
 #include "rules/audit.h"
 #include "segment/engine/state.h"
 
-static const struct gm_tensor_desc *output_desc(const struct gm_program *program, uint32_t index)
-{
-    return &program->values[program->outputs[index].value];
-}
-
 enum gm_status gm_engine_stop_check(const struct gm_engine *engine, struct gm_error *err)
 {
     if (engine->config.stop != NULL && atomic_load(engine->config.stop))
@@ -29,7 +24,8 @@ static enum gm_status tensor_load(struct gm_engine *engine, const struct gm_hash
                                   struct gm_error *err)
 {
     struct gm_executor *executor = engine->config.executor;
-    const struct gm_tensor_desc *desc = output_desc(engine->config.programs->update, index);
+    const struct gm_tensor_desc *desc =
+        gm_program_output_desc(engine->config.programs->update, index);
     struct gm_hash root;
     GM_TRY(gm_engine_stop_check(engine, err));
     if (copy == NULL)
@@ -69,7 +65,7 @@ enum gm_status gm_engine_state_pin(struct gm_engine *engine, const struct gm_has
     const struct gm_program *update = engine->config.programs->update;
     bool held[GM_RECIPE_TENSORS_MAX];
     for (uint32_t i = 0; i < count; i++)
-        held[i] = gm_executor_hold(executor, &roots[i], output_desc(update, i)) == GM_OK;
+        held[i] = gm_executor_hold(executor, &roots[i], gm_program_output_desc(update, i)) == GM_OK;
     enum gm_status status =
         copy == NULL ? missing_tensors_announce(engine, roots, held, count, err) : GM_OK;
     for (uint32_t i = 0; i < count && status == GM_OK; i++) {
@@ -79,7 +75,7 @@ enum gm_status gm_engine_state_pin(struct gm_engine *engine, const struct gm_has
     }
     for (uint32_t i = 0; i < count && status != GM_OK; i++) {
         if (held[i])
-            gm_executor_release(executor, &roots[i], output_desc(update, i));
+            gm_executor_release(executor, &roots[i], gm_program_output_desc(update, i));
     }
     return status;
 }
@@ -88,7 +84,7 @@ void gm_engine_state_unpin(struct gm_engine *engine, const struct gm_hash *roots
 {
     for (uint32_t i = 0; i < count; i++)
         gm_executor_release(engine->config.executor, &roots[i],
-                            output_desc(engine->config.programs->update, i));
+                            gm_program_output_desc(engine->config.programs->update, i));
 }
 
 void gm_engine_outputs_keep(struct gm_engine *engine, struct gm_task_result *result, uint32_t count,
@@ -148,7 +144,7 @@ static enum gm_status state_upload_to_device(struct gm_engine *engine, struct gm
 static bool is_scalar_output(const struct gm_program *program, uint32_t output)
 {
     return program == NULL ||
-           gm_tensor_size_bytes(output_desc(program, output)) == sizeof(uint32_t);
+           gm_tensor_size_bytes(gm_program_output_desc(program, output)) == sizeof(uint32_t);
 }
 
 /* Returns whether the segment's steps and state fit the recipe. A DiLoCo segment must start at the

@@ -162,7 +162,7 @@ static enum gm_status chunk_hashes_put(struct rerun *r, struct gm_buf *out, stru
     const struct gm_program *program = gm_manifest_program(&r->manifest, place->task);
     const struct gm_audit_value at = {0, program->nodes[place->node].output_first + place->output};
     const struct gm_audit_values values = {r, executor_values_stream};
-    const uint64_t chunks = gm_audit_layout(&program->values[at.value]).tile_count;
+    const uint64_t chunks = gm_tensor_layout_of(&program->values[at.value]).tile_count;
     const uint64_t count = chunks == 1 ? 0 : chunks;
     uint8_t *cvs = gm_mem_new(count, GM_HASH_SIZE);
     if (cvs == NULL)

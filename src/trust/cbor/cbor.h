@@ -125,4 +125,11 @@ bool gm_cbor_map_try_key(struct gm_cbor_reader *reader, int64_t key) GM_MUST_USE
 /* The whole of `input` is one strictly deterministic item. */
 enum gm_status gm_cbor_check(struct gm_bytes input, struct gm_error *err) GM_MUST_USE;
 
+enum gm_status gm_cbor_read_u32(struct gm_cbor_reader *r, const char *field,
+                                uint32_t *out) GM_MUST_USE;
+
+/* Reads a key and its number, which is at most `max`. */
+enum gm_status gm_cbor_map_u64(struct gm_cbor_reader *reader, int64_t key, const char *field,
+                               uint64_t max, uint64_t *out) GM_MUST_USE;
+
 #endif

@@ -151,3 +151,10 @@ enum gm_status gm_cbor_check(struct gm_bytes input, struct gm_error *err)
     GM_TRY(gm_cbor_skip(&reader, "item", NULL));
     return gm_cbor_read_done(&reader);
 }
+
+enum gm_status gm_cbor_map_u64(struct gm_cbor_reader *reader, int64_t key, const char *field,
+                               uint64_t max, uint64_t *out)
+{
+    GM_TRY(gm_cbor_map_key(reader, key, field));
+    return gm_cbor_read_u64_max(reader, field, max, out);
+}

@@ -279,3 +279,11 @@ enum gm_status gm_cbor_read_done(struct gm_cbor_reader *reader)
                             reader->input.size_bytes - reader->at_bytes, reader->at_bytes);
     return GM_OK;
 }
+
+enum gm_status gm_cbor_read_u32(struct gm_cbor_reader *r, const char *field, uint32_t *out)
+{
+    uint64_t number;
+    GM_TRY(gm_cbor_read_u64_max(r, field, UINT32_MAX, &number));
+    *out = (uint32_t)number;
+    return GM_OK;
+}

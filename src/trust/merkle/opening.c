@@ -56,14 +56,6 @@ uint64_t gm_opening_byte_count(uint64_t size_bytes, const struct gm_chunk_run *r
 
 /* ---- the walk over the tree ---- */
 
-static uint64_t left_size(uint64_t count)
-{
-    uint64_t size = 1;
-    while (size * 2 < count)
-        size *= 2;
-    return size;
-}
-
 /* The subtree over `count` chunks from `first`. Halves at each level: 2^40 chunks are 41 levels. */
 static void visit(struct gm_opening_walk *walk, uint64_t first, uint64_t count)
 {
@@ -79,7 +71,7 @@ static void visit(struct gm_opening_walk *walk, uint64_t first, uint64_t count)
     }
     if (run->first <= first && run->first + run->count >= first + count)
         return;
-    uint64_t left = left_size(count);
+    uint64_t left = gm_opening_left_count(count);
     visit(walk, first, left);
     visit(walk, first + left, count - left);
 }

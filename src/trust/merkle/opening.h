@@ -67,4 +67,13 @@ struct gm_tile_block {
 void gm_chunk_block_values(const struct gm_tile_layout *layout, const void *tensor,
                            const struct gm_tile_block *block, uint8_t *cvs);
 
+/* Returns how many chunks the left subtree of a tree with `count` chunks has. */
+static inline uint64_t gm_opening_left_count(uint64_t count)
+{
+    uint64_t size = 1;
+    while (size * 2 < count)
+        size *= 2;
+    return size;
+}
+
 #endif

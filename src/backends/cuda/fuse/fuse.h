@@ -70,6 +70,5 @@ static inline bool gm_cuda_fused_holds(const struct gm_cuda_fused *fused,
 
 /* Returns the size of a value, which may be in any form of enum gm_cuda_form. */
 uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t value);
-uint64_t gm_cuda_fused_aligned(uint64_t size_bytes);
 
 #endif

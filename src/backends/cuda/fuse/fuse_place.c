@@ -21,11 +21,6 @@ uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t val
     }
 }
 
-uint64_t gm_cuda_fused_aligned(uint64_t size_bytes)
-{
-    return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
-}
-
 static uint64_t deferred_offset_of(const struct work *w, uint64_t value)
 {
     return value < w->program->value_count ? w->values[value].late_at : 0;
@@ -47,7 +42,7 @@ static uint32_t arena_blocks_build(const struct work *w, struct gm_plan_block *b
             if (numbers[arg->number] == 0) {
                 const uint64_t size_bytes = gm_cuda_fused_size_bytes(steps->program, arg->number);
                 blocks[count] = (struct gm_plan_block){
-                    .size_bytes = gm_cuda_fused_aligned(size_bytes + (size_bytes == 0)),
+                    .size_bytes = gm_plan_aligned_bytes(size_bytes + (size_bytes == 0)),
                     .first = s};
                 numbers[arg->number] = ++count;
             }

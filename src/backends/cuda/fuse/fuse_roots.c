@@ -132,7 +132,7 @@ static void deferred_input_keep_alive(struct work *w, const struct late *late,
     struct gm_step_arg *args = args_of(w, late->step);
     if (late->shape[1] != 0) {
         w->values[args[HASH_X].number].late_at = 1 + w->late_values_bytes;
-        w->late_values_bytes += gm_cuda_fused_aligned(late->shape[0]);
+        w->late_values_bytes += gm_plan_aligned_bytes(late->shape[0]);
         return;
     }
     args[PARENTS_NODES] = (struct gm_step_arg){.kind = GM_STEP_ROOTS,

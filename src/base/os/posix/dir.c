@@ -20,30 +20,24 @@ struct gm_dir {
     char path[];
 };
 
-static enum gm_status ok_or_errno(bool done, const char *path, const char *what,
-                                  struct gm_error *err)
-{
-    return done ? GM_OK : gm_error_errno(err, errno, path, what);
-}
-
 enum gm_status gm_dir_create(const char *path, gm_file_mode mode, struct gm_error *err)
 {
-    return ok_or_errno(mkdir(path, mode) == 0, path, "cannot create folder", err);
+    return gm_errno_check(mkdir(path, mode) == 0, path, "cannot create folder", err);
 }
 
 enum gm_status gm_dir_create_unique(char *path, struct gm_error *err)
 {
-    return ok_or_errno(mkdtemp(path) != NULL, path, "cannot create folder", err);
+    return gm_errno_check(mkdtemp(path) != NULL, path, "cannot create folder", err);
 }
 
 enum gm_status gm_dir_remove(const char *path, struct gm_error *err)
 {
-    return ok_or_errno(rmdir(path) == 0, path, "cannot remove", err);
+    return gm_errno_check(rmdir(path) == 0, path, "cannot remove", err);
 }
 
 enum gm_status gm_dir_write_check(const char *path, struct gm_error *err)
 {
-    return ok_or_errno(access(path, W_OK | X_OK) == 0, path, "cannot write", err);
+    return gm_errno_check(access(path, W_OK | X_OK) == 0, path, "cannot write", err);
 }
 
 /* ---- listing and searching ---- */
@@ -53,7 +47,7 @@ static enum gm_status names_read(int fd, const char *path, struct gm_names *out,
                                  struct gm_error *err)
 {
     DIR *folder = fd < 0 ? NULL : fdopendir(fd);
-    enum gm_status status = ok_or_errno(folder != NULL, path, "cannot list", err);
+    enum gm_status status = gm_errno_check(folder != NULL, path, "cannot list", err);
     *out = (struct gm_names){0};
     if (folder == NULL) {
         if (fd >= 0)
@@ -117,7 +111,7 @@ enum gm_status gm_dir_open(const char *path, struct gm_dir **out, struct gm_erro
     const size_t path_size = strlen(path) + 1;
     const int fd = open(path, OPEN_FOLDER);
     *out = NULL;
-    GM_TRY(ok_or_errno(fd >= 0, path, "cannot open", err));
+    GM_TRY(gm_errno_check(fd >= 0, path, "cannot open", err));
     struct gm_dir *dir = gm_mem_new(1, sizeof *dir + path_size);
     if (dir == NULL) {
         (void)close(fd);
@@ -142,7 +136,7 @@ enum gm_status gm_dir_handle_retarget(struct gm_dir *dir, const struct gm_dir *o
                                       struct gm_error *err)
 {
     const bool done = dup2(other->fd, dir->fd) >= 0 && fcntl(dir->fd, F_SETFD, FD_CLOEXEC) == 0;
-    return ok_or_errno(done, dir->path, "cannot open", err);
+    return gm_errno_check(done, dir->path, "cannot open", err);
 }
 
 /* The folder is reopened so that each listing has its own read position. */
@@ -156,7 +150,7 @@ enum gm_status gm_dir_info(struct gm_dir *dir, struct gm_file_info *out, struct 
     struct stat info;
     *out = (struct gm_file_info){0};
     if (fstat(dir->fd, &info) != 0)
-        return ok_or_errno(false, dir->path, "cannot stat", err);
+        return gm_errno_check(false, dir->path, "cannot stat", err);
     gm_file_info_from_stat(&info, out);
     return GM_OK;
 }
@@ -175,8 +169,8 @@ enum gm_status gm_dir_writable_disk_space(struct gm_dir *dir, struct gm_disk *ou
                                           struct gm_error *err)
 {
     *out = (struct gm_disk){0};
-    GM_TRY(ok_or_errno(faccessat(dir->fd, ".", W_OK, AT_EACCESS) == 0, dir->path, "cannot write",
-                       err));
+    GM_TRY(gm_errno_check(faccessat(dir->fd, ".", W_OK, AT_EACCESS) == 0, dir->path, "cannot write",
+                          err));
     return gm_descriptor_disk_space(dir->fd, dir->path, out, err);
 }
 
@@ -194,7 +188,7 @@ enum gm_status gm_dir_file_info(struct gm_dir *dir, const char *name, struct gm_
     struct stat info;
     *out = (struct gm_file_info){0};
     if (fstatat(dir->fd, name, &info, AT_SYMLINK_NOFOLLOW) != 0)
-        return ok_or_errno(false, name, "cannot stat", err);
+        return gm_errno_check(false, name, "cannot stat", err);
     gm_file_info_from_stat(&info, out);
     return GM_OK;
 }
@@ -202,8 +196,8 @@ enum gm_status gm_dir_file_info(struct gm_dir *dir, const char *name, struct gm_
 enum gm_status gm_dir_file_rename(struct gm_dir *dir, const char *from, const char *to,
                                   struct gm_error *err)
 {
-    return ok_or_errno(renameat(dir->fd, from, dir->fd, to) == 0, to, "cannot rename into place",
-                       err);
+    return gm_errno_check(renameat(dir->fd, from, dir->fd, to) == 0, to, "cannot rename into place",
+                          err);
 }
 
 void gm_dir_file_discard(struct gm_dir *dir, const char *name)

@@ -3,6 +3,7 @@
 #ifndef GM_BASE_OS_POSIX_NATIVE_H
 #define GM_BASE_OS_POSIX_NATIVE_H
 
+#include <errno.h>
 #include <sys/stat.h>
 
 #include "base/os/child.h"
@@ -28,5 +29,12 @@ enum gm_status gm_descriptor_disk_space(int fd, const char *name, struct gm_disk
 
 /* Sends a signal. Nothing happens to a child that is not running. */
 void gm_child_signal(const struct gm_child *child, int number);
+
+/* Returns GM_OK if `done`, and otherwise reports errno. */
+static inline enum gm_status gm_errno_check(bool done, const char *path, const char *what,
+                                            struct gm_error *err)
+{
+    return done ? GM_OK : gm_error_errno(err, errno, path, what);
+}
 
 #endif

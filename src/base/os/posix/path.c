@@ -13,12 +13,6 @@
 
 _Static_assert(GM_PATH_MAX >= PATH_MAX, "realpath may write that much");
 
-static enum gm_status ok_or_errno(bool done, const char *path, const char *what,
-                                  struct gm_error *err)
-{
-    return done ? GM_OK : gm_error_errno(err, errno, path, what);
-}
-
 /* NOLINTNEXTLINE(readability-non-const-parameter): Windows rewrites it. */
 void gm_path_import(char *path)
 {
@@ -43,12 +37,12 @@ const char *gm_path_name(const char *path)
 
 enum gm_status gm_path_resolve(const char *path, char out[static GM_PATH_MAX], struct gm_error *err)
 {
-    return ok_or_errno(realpath(path, out) != NULL, path, "cannot find", err);
+    return gm_errno_check(realpath(path, out) != NULL, path, "cannot find", err);
 }
 
 enum gm_status gm_path_current(char out[static GM_PATH_MAX], struct gm_error *err)
 {
-    return ok_or_errno(getcwd(out, GM_PATH_MAX) != NULL, ".", "cannot find", err);
+    return gm_errno_check(getcwd(out, GM_PATH_MAX) != NULL, ".", "cannot find", err);
 }
 
 /* ---- querying a path ---- */
@@ -59,7 +53,7 @@ static enum gm_status info_read(int (*ask)(const char *, struct stat *), const c
     struct stat info;
     *out = (struct gm_file_info){0};
     if (ask(path, &info) != 0)
-        return ok_or_errno(false, path, "cannot stat", err);
+        return gm_errno_check(false, path, "cannot stat", err);
     gm_file_info_from_stat(&info, out);
     return GM_OK;
 }
@@ -79,18 +73,6 @@ bool gm_path_exists(const char *path)
     return access(path, F_OK) == 0;
 }
 
-bool gm_path_is_file(const char *path)
-{
-    struct gm_file_info info;
-    return gm_path_info(path, &info, NULL) == GM_OK && info.kind == GM_KIND_FILE;
-}
-
-bool gm_path_is_folder(const char *path)
-{
-    struct gm_file_info info;
-    return gm_path_info(path, &info, NULL) == GM_OK && info.kind == GM_KIND_FOLDER;
-}
-
 bool gm_path_is_readable(const char *path)
 {
     return access(path, R_OK) == 0;
@@ -101,30 +83,17 @@ bool gm_path_is_program(const char *path)
     return access(path, X_OK) == 0;
 }
 
-bool gm_path_is_same(const char *path, const char *other)
-{
-    struct gm_file_info a, b;
-    return gm_path_info(path, &a, NULL) == GM_OK && gm_path_info(other, &b, NULL) == GM_OK &&
-           gm_file_id_equal(a.id, b.id);
-}
-
 bool gm_path_is_taken(const char *path)
 {
     struct gm_file_info info;
     return gm_path_link_info(path, &info, NULL) == GM_OK;
 }
 
-uint64_t gm_path_size_bytes(const char *path)
-{
-    struct gm_file_info info;
-    return gm_path_info(path, &info, NULL) == GM_OK ? info.size_bytes : 0;
-}
-
 enum gm_status gm_path_disk_space(const char *path, struct gm_disk *out, struct gm_error *err)
 {
     *out = (struct gm_disk){0};
     const int fd = open(path, O_PATH | O_CLOEXEC);
-    GM_TRY(ok_or_errno(fd >= 0, path, "cannot stat", err));
+    GM_TRY(gm_errno_check(fd >= 0, path, "cannot stat", err));
     const enum gm_status status = gm_descriptor_disk_space(fd, path, out, err);
     (void)close(fd);
     return status;
@@ -134,12 +103,12 @@ enum gm_status gm_path_disk_space(const char *path, struct gm_disk *out, struct 
 
 enum gm_status gm_path_rename(const char *from, const char *to, struct gm_error *err)
 {
-    return ok_or_errno(rename(from, to) == 0, to, "cannot rename into place", err);
+    return gm_errno_check(rename(from, to) == 0, to, "cannot rename into place", err);
 }
 
 enum gm_status gm_path_remove(const char *path, struct gm_error *err)
 {
-    return ok_or_errno(unlink(path) == 0, path, "cannot remove", err);
+    return gm_errno_check(unlink(path) == 0, path, "cannot remove", err);
 }
 
 void gm_path_discard(const char *path)
@@ -149,12 +118,12 @@ void gm_path_discard(const char *path)
 
 enum gm_status gm_path_link(const char *from, const char *to, struct gm_error *err)
 {
-    return ok_or_errno(link(from, to) == 0, to, "cannot link", err);
+    return gm_errno_check(link(from, to) == 0, to, "cannot link", err);
 }
 
 enum gm_status gm_path_symlink_or_link(const char *target, const char *path, struct gm_error *err)
 {
-    return ok_or_errno(symlink(target, path) == 0, path, "cannot link", err);
+    return gm_errno_check(symlink(target, path) == 0, path, "cannot link", err);
 }
 
 enum gm_status gm_path_name_sync(const char *path, struct gm_error *err)
@@ -163,7 +132,7 @@ enum gm_status gm_path_name_sync(const char *path, struct gm_error *err)
     if (folder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", path);
     const int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    enum gm_status status = ok_or_errno(fd >= 0, path, "cannot open its folder", err);
+    enum gm_status status = gm_errno_check(fd >= 0, path, "cannot open its folder", err);
     gm_mem_free(folder);
     GM_TRY(status);
     status = gm_descriptor_sync(fd, path, err);

@@ -87,18 +87,6 @@ bool gm_path_exists(const char *path)
     return path_opens(path, FILE_READ_ATTRIBUTES, 0);
 }
 
-bool gm_path_is_file(const char *path)
-{
-    struct gm_file_info info;
-    return gm_path_info(path, &info, NULL) == GM_OK && info.kind == GM_KIND_FILE;
-}
-
-bool gm_path_is_folder(const char *path)
-{
-    struct gm_file_info info;
-    return gm_path_info(path, &info, NULL) == GM_OK && info.kind == GM_KIND_FOLDER;
-}
-
 bool gm_path_is_readable(const char *path)
 {
     return path_opens(path, GENERIC_READ, 0);
@@ -114,22 +102,9 @@ bool gm_path_is_program(const char *path)
            gm_path_is_file(whole);
 }
 
-bool gm_path_is_same(const char *path, const char *other)
-{
-    struct gm_file_info a, b;
-    return gm_path_info(path, &a, NULL) == GM_OK && gm_path_info(other, &b, NULL) == GM_OK &&
-           gm_file_id_equal(a.id, b.id);
-}
-
 bool gm_path_is_taken(const char *path)
 {
     return path_opens(path, FILE_READ_ATTRIBUTES, FILE_FLAG_OPEN_REPARSE_POINT);
-}
-
-uint64_t gm_path_size_bytes(const char *path)
-{
-    struct gm_file_info info;
-    return gm_path_info(path, &info, NULL) == GM_OK ? info.size_bytes : 0;
 }
 
 /* GetDiskFreeSpaceExW needs a folder, and for the root of a share also a trailing separator. */
