@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/url.h"
+#include "http/url.h"
 
 enum { URL_MAX = 500 };
 

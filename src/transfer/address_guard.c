@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/url.h"
+#include "http/url.h"
 #include "wire/lookup.h"
 
 enum { LINK_ONLY = 2, LOOKUP_WAIT_MS = 6000 };

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "base/url.h"
+#include "http/url.h"
 
 /* Where the port's digits begin; NULL when the text is no address. */
 static const char *port_text(const char *address)

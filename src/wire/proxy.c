@@ -9,7 +9,7 @@
 
 #include "base/os/socket.h"
 #include "base/text.h"
-#include "base/url.h"
+#include "http/url.h"
 #include "wire/http_head.h"
 
 enum { DEFAULT_PORT = 1080 /* curl's default */, SCHEME_CHARS_MAX = 16 };

@@ -5,7 +5,7 @@
 
 #include <sha1.h>
 
-#include "base/url.h"
+#include "http/url.h"
 #include "wire/address.h"
 #include "wire/http_head.h"
 

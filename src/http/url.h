@@ -1,7 +1,7 @@
 /* The host and port of a URL. Strangers name URLs, so this accepts only what every HTTP client
    reads in the same way: no credentials, escapes, backslashes or blanks. */
-#ifndef GM_BASE_URL_H
-#define GM_BASE_URL_H
+#ifndef GM_HTTP_URL_H
+#define GM_HTTP_URL_H
 
 #include <stdbool.h>
 #include <stdint.h>

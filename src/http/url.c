@@ -1,4 +1,4 @@
-#include "base/url.h"
+#include "http/url.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/url.h"
+#include "http/url.h"
 
 Test(url, splits_host_port_and_path)
 {
