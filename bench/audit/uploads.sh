@@ -30,7 +30,7 @@ start() {
 
 sed 's/"n_layer": 4/"n_layer": 2/; s/"n_embd": 128/"n_embd": 32/' "$config" >config.json
 cat >job.json <<'JOB'
-{ "name": "gpt", "model": { "config": "config.json", "init_seed": 1 },
+{ "version": 1, "name": "gpt", "model": { "config": "config.json", "init_seed": 1 },
   "data": { "kind": "bytes", "path": "/usr/share/common-licenses/*", "validation": 0.05 },
   "train": { "steps": 30, "batch": 64, "seq": 128, "shards": 2, "seed": 1,
              "optimizer": { "name": "sgd", "lr": 0.01 } } }

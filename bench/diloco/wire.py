@@ -37,7 +37,7 @@ MODEL = {"model_type": "gpt2", "vocab_size": 256, "n_positions": 32, "n_embd": 1
 
 
 def default_job(replicas: int) -> dict[str, object]:
-    return {"name": "wire", "model": {"config": "config.json", "init_seed": 1},
+    return {"version": 1, "name": "wire", "model": {"config": "config.json", "init_seed": 1},
             "data": {"kind": "bytes", "path": "/usr/share/common-licenses/GPL-3", "validation": 0},
             "train": {"steps": 180, "batch": replicas, "seq": 32, "shards": replicas, "dropout": 0,
                       "optimizer": {"name": "adamw", "lr": 1e-3},

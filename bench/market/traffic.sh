@@ -18,7 +18,7 @@ command -v ss >/dev/null || { say "traffic.sh needs ss (apt-get install iproute2
 "$1" pull "$model" >&2 || exit 1
 market_open "$1"
 cat >"$dir/job.json" <<END
-{ "name": "traffic", "model": { "base": "$model" }, "adapter": { "rank": 16 },
+{ "version": 1, "name": "traffic", "model": { "base": "$model" }, "adapter": { "rank": 16 },
   "data": { "kind": "text", "path": "/usr/share/common-licenses/GPL-3", "validation": 0 },
   "train": { "steps": 20, "batch": 1, "seq": 32 }, "verify": { "replay": 0 } }
 END

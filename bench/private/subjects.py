@@ -28,7 +28,7 @@ def rows_read(path: pathlib.Path) -> bytes:
 
 def train(gradmill: pathlib.Path, out: pathlib.Path, job: dict[str, object]) -> None:
     path = out.with_suffix(".json")
-    path.write_text(json.dumps({"name": out.name, **job}))
+    path.write_text(json.dumps({"version": 1, "name": out.name, **job}))
     done = subprocess.run([gradmill, "train", path, "--out", out], check=False, capture_output=True, text=True)
     if done.returncode != 0:
         sys.exit(done.stderr)

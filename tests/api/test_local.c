@@ -69,7 +69,7 @@ static void folder_enter(void)
                1);
     file_write("text.txt", "The quick brown fox jumps over the lazy dog.\n", 20);
     file_write("job.json",
-               "{\"name\": \"t\", \"model\": {\"config\": \"config.json\"},"
+               "{\"version\": 1, \"name\": \"t\", \"model\": {\"config\": \"config.json\"},"
                "\"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0.1},"
                "\"train\": {\"optimizer\": {\"name\": \"adamw\", \"lr\": 0.01}, \"steps\": 6,"
                "\"batch\": 2, \"seq\": 16, \"eval_every\": 2, \"save_every\": 4}}",
@@ -79,7 +79,8 @@ static void folder_enter(void)
                "{\"role\": \"assistant\", \"content\": \"Hello\"}]}\n",
                12);
     file_write("chat.json",
-               "{\"name\": \"t\", \"model\": {\"base\": \"base\"}, \"adapter\": {\"rank\": 2},"
+               "{\"version\": 1, \"name\": \"t\", \"model\": {\"base\": \"base\"}, \"adapter\": "
+               "{\"rank\": 2},"
                "\"data\": {\"path\": \"chats.jsonl\"},"
                "\"train\": {\"steps\": 3, \"batch\": 2, \"seq\": 32}}",
                1);

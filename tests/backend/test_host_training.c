@@ -114,12 +114,13 @@ static struct gm_blob_store *job_compose(const struct gm_folder *folder, const c
     struct gm_blob_store *store = NULL;
     struct gm_error err = {0};
     char job[512];
-    (void)snprintf(job, sizeof job,
-                   "{\"name\": \"host\", \"profile\": \"%s\", \"model\": {\"base\": \".\"},"
-                   " \"adapter\": {\"rank\": 1},"
-                   " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0},"
-                   " \"train\": {\"steps\": %d, \"batch\": 1, \"seq\": 4}}",
-                   profile, STEPS);
+    (void)snprintf(
+        job, sizeof job,
+        "{\"version\": 1, \"name\": \"host\", \"profile\": \"%s\", \"model\": {\"base\": \".\"},"
+        " \"adapter\": {\"rank\": 1},"
+        " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0},"
+        " \"train\": {\"steps\": %d, \"batch\": 1, \"seq\": 4}}",
+        profile, STEPS);
     gm_folder_write(folder, "text.txt", TEXT, sizeof TEXT - 1);
     gm_folder_write(folder, "job.json", job, strlen(job));
     cr_assert_eq(gm_blob_store_open(gm_folder_path(folder, "blobs"), 0, &store, NULL), GM_OK);

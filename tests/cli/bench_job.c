@@ -15,7 +15,7 @@ static void files_write(const struct gm_folder *folder, int shards)
         text[i] = (char)(' ' + (word >> 16) % 90);
     }
     (void)snprintf(job, sizeof job,
-                   "{\"name\": \"steps\", \"model\": {\"config\": \"config.json\"},"
+                   "{\"version\": 1, \"name\": \"steps\", \"model\": {\"config\": \"config.json\"},"
                    " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0.1},"
                    " \"train\": {\"steps\": 100, \"batch\": %d, \"seq\": 8, \"shards\": %d,"
                    " \"seed\": 3, \"dropout\": 0, \"clip_norm\": 1.0,"

@@ -44,7 +44,7 @@ head -c 20000 /dev/zero >text.txt
 echo '{ "model_type": "gpt2", "vocab_size": 256, "n_positions": 64, "n_embd": 64, "n_layer": 1, "n_head": 2 }' >config.json
 submit() {
     cat >job.json <<END
-{ "name": "a", "model": { "config": "config.json" }, "data": { "kind": "bytes", "path": "text.txt" }, "verify": { $1 },
+{ "version": 1, "name": "a", "model": { "config": "config.json" }, "data": { "kind": "bytes", "path": "text.txt" }, "verify": { $1 },
   "train": { "steps": 1000, "batch": 64, "seq": 64, "dropout": 0, "optimizer": { "name": "sgd", "lr": 1 } } }
 END
     shift

@@ -25,7 +25,7 @@ for signal in INT KILL; do
 done
 params job.json whole --resume >/dev/null
 cat >lora.json <<'END'
-{"name": "lora", "model": {"base": "whole"}, "adapter": {"rank": 2}, "data": {"kind": "bytes", "path": "text.txt", "validation": 0.1},
+{"version": 1, "name": "lora", "model": {"base": "whole"}, "adapter": {"rank": 2}, "data": {"kind": "bytes", "path": "text.txt", "validation": 0.1},
  "train": {"steps": 20, "batch": 4, "seq": 24, "eval_every": 10, "save_every": 10}}
 END
 params lora.json merged --merge >/dev/null

@@ -71,6 +71,7 @@ def job_write(folder, config, std, optimizer):
         json.dump(config, file)
     job = {
         "name": "compare",
+        "version": 1,
         "model": {"config": "config.json", "weights": "weights.safetensors"},
         "data": {"kind": "tokens", "path": "tokens.bin"},
         "train": {"steps": STEPS, "batch": BATCH, "seq": SEQ, "shards": SHARDS, "seed": SEED,

@@ -12,7 +12,7 @@ echo '{"eos_token": "<|end|>"}' >base/tokenizer_config.json
 
 # text_job DATA [TRAIN]: writes the job text.json, with these extra fields in "data" and "train".
 text_job() {
-    printf '{"name": "text", "model": {"base": "./base"}, "data": {"kind": "text", %s},
+    printf '{"version": 1, "name": "text", "model": {"base": "./base"}, "data": {"kind": "text", %s},
  "train": {"steps": 1, "batch": 2, "seq": 16%s}}\n' "$1" "${2:-}" >text.json
 }
 weights() {

@@ -48,7 +48,7 @@ mkdir llama
 echo '{"model_type": "llama", "vocab_size": 3001, "hidden_size": 32, "intermediate_size": 160, "num_hidden_layers": 3,
   "num_attention_heads": 2, "num_key_value_heads": 1, "head_dim": 16, "max_position_embeddings": 512, "tie_word_embeddings": true}' >llama/config.json
 head -c 40000 /dev/zero >tokens.bin
-echo '{"name": "least", "model": {"base": "llama"}, "precision": "int8", "data": {"kind": "tokens", "path": "tokens.bin", "validation": 0},
+echo '{"version": 1, "name": "least", "model": {"base": "llama"}, "precision": "int8", "data": {"kind": "tokens", "path": "tokens.bin", "validation": 0},
   "adapter": {"rank": 4, "modules": ["q_proj", "down_proj", "embed_tokens", "lm_head"]},
   "train": {"steps": 1, "batch": 4, "seq": 275, "shards": 1}}' >least.json
 least() {

@@ -20,7 +20,7 @@ expect '[1-9]*' 'round 1, replica 1, step [0-9]*: the .* holds NaN' train job.js
 job_write flat 40 "$diloco"', "eval_every": 1, "early_stopping": 2'
 expect 0 'stopped early, after round 3 of 10' train flat.json --out flat --set train.optimizer.lr=0
 
-echo '{"name": "sites", "model": {"config": "config.json"}, "data": {"kind": "private", "sets": ["a"]},
+echo '{"version": 1, "name": "sites", "model": {"config": "config.json"}, "data": {"kind": "private", "sets": ["a"]},
   "train": {"steps": 4, "batch": 6, "optimizer": {"lr": 1}'"$diloco"'}}' >sites.json
 expect '[1-9]*' 'train.diloco: cannot be used with "private" data' train sites.json --dry-run
 
@@ -39,7 +39,7 @@ echo '{"model_type": "llama", "hidden_size": 64, "intermediate_size": 64, "num_h
   "num_attention_heads": 2, "vocab_size": 256, "max_position_embeddings": 32}' >config.json
 job_write base 1
 "$gradmill" train base.json --out base --json >/dev/null
-echo '{"name": "qlora", "model": {"base": "base", "quantize": "nf4"}, "adapter": {"rank": 16},
+echo '{"version": 1, "name": "qlora", "model": {"base": "base", "quantize": "nf4"}, "adapter": {"rank": 16},
   "data": {"kind": "bytes", "path": "text.txt"}, "train": {"steps": 5, "seq": 16'"$diloco"'}}' >qlora.json
 expect 0 'up to 4 in a round, each of 9 samples in 3 shards' train qlora.json --dry-run
 expect 0 least_bytes train qlora.json --dry-run --json

@@ -18,7 +18,7 @@ llama() { # HIDDEN INTERMEDIATE LAYERS HEADS KEY-HEADS VOCABULARY
 }
 
 job() { # NAME MODEL-AND-ADAPTER TRAIN [DATA]
-    echo "{\"name\": \"$1\", $2, \"train\": {\"steps\": 2, $3,
+    echo "{\"version\": 1, \"name\": \"$1\", $2, \"train\": {\"steps\": 2, $3,
       \"optimizer\": {\"name\": \"adamw\", \"lr\": 0.01}},
       \"data\": {${4:-\"kind\": \"bytes\", \"path\": \"text.txt\"}, \"validation\": 0.1}}" >"$1.json"
 }

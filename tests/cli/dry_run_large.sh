@@ -7,7 +7,7 @@ set -eu
 head -c 400000 /dev/zero >tokens.bin
 
 fits() { # MODEL OPTIONS...
-    echo "{\"name\": \"large\", \"model\": {\"base\": \"$1\", \"quantize\": \"nf4\"}, \"adapter\": {}, \"precision\": \"bf16\",
+    echo "{\"version\": 1, \"name\": \"large\", \"model\": {\"base\": \"$1\", \"quantize\": \"nf4\"}, \"adapter\": {}, \"precision\": \"bf16\",
       \"data\": {\"kind\": \"tokens\", \"path\": \"tokens.bin\", \"validation\": 0},
       \"train\": {\"steps\": 2, \"batch\": 1, \"seq\": 2048}}" >job.json
     shift

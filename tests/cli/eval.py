@@ -173,7 +173,13 @@ def a_model_of_bytes_needs_no_tokenizer():
     tiny.write("held.txt", "fog and salt " * 7 + "reef, ")
     data = {"kind": "bytes", "path": "text.txt", "validation": "held.txt"}
     settings = {"steps": 2, "batch": 2, "seq": 48, "optimizer": {"lr": 0.01}}
-    job = {"name": "bytes", "model": {"config": "config.json"}, "data": data, "train": settings}
+    job = {
+        "version": 1,
+        "name": "bytes",
+        "model": {"config": "config.json"},
+        "data": data,
+        "train": settings,
+    }
     tiny.write("job.json", job)
     run("train", "job.json", "--out", "bytes")
     close(loss("bytes", "held.txt")[1:], [lines("bytes/log.jsonl")[-1]["loss_validation"]])

@@ -83,6 +83,7 @@ def a_whole_model_is_compared_with_its_starting_weights():
     tiny.write(
         "job.json",
         {
+            "version": 1,
             "name": "on",
             "model": {name: value for name, value in model.items() if value},
             "data": {"kind": "tokens", "path": "ids.bin", "validation": 0},

@@ -66,7 +66,7 @@ cat >wide/config.json <<END
 END
 wide_train() { # NAME MODEL OPTION...
     cat >"$1.json" <<END
-{"name": "$1", "model": {$2}, "data": {"kind": "bytes", "path": "text.txt"},
+{"version": 1, "name": "$1", "model": {$2}, "data": {"kind": "bytes", "path": "text.txt"},
  "train": {"steps": 1, "batch": 1, "seq": 2, "optimizer": {"name": "sgd", "lr": 0}}}
 END
     name=$1

@@ -48,7 +48,7 @@ END
 for name in good/theirs good/theirs@v1; do
     expect 0 theirs pull $name --json
     cmp "$(json folder said.txt)/model.safetensors" hub/$name/model.safetensors
-    echo "{\"name\": \"a\", \"model\": {\"base\": \"$name\"}, \"data\": {\"kind\": \"bytes\", \"path\": \"weights\"}}" >job.json
+    echo "{\"version\": 1, \"name\": \"a\", \"model\": {\"base\": \"$name\"}, \"data\": {\"kind\": \"bytes\", \"path\": \"weights\"}}" >job.json
     snapshot=$(json folder said.txt)
     expect 3 "$snapshot/config.json" train job.json --out out # which is no real model's
 done

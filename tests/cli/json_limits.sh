@@ -18,7 +18,7 @@ sed -i 's/"vocab_size": 256/"vocab_size": 379/' config.json
 expect 0 params train job.json --out base
 cp "$sources/tests/text/gpt2.json" base/tokenizer.json
 cat >text.json <<'END'
-{"name": "text", "model": {"base": "./base"}, "data": {"kind": "text", "path": "text.jsonl"},
+{"version": 1, "name": "text", "model": {"base": "./base"}, "data": {"kind": "text", "path": "text.jsonl"},
  "train": {"steps": 1, "batch": 1, "seq": 8}}
 END
 

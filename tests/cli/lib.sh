@@ -74,7 +74,7 @@ job_write() {
  "vocab_size": 256, "resid_pdrop": 0, "embd_pdrop": 0, "attn_pdrop": 0}
 END
     cat >"$1.json" <<END
-{
+{ "version": 1,
   "name": "$1",
   "model": {"config": "config.json", "init_seed": 5},
   "data": {"kind": "bytes", "path": "text.txt", "validation": 0.1},

@@ -13,7 +13,7 @@ awk 'BEGIN { for (i = 1; i <= 40; i++) { printf "{\"prompt\": \"%d:\", \"complet
     for (j = 0; j < (i == 7 ? 90 : i * 7 % 11); j++) printf " %d", j * i % 10
     print "\"}" } }' >data.jsonl
 cat >text.json <<'END'
-{ "name": "text", "model": { "base": "./base" }, "data": { "path": "data.jsonl", "validation": 0.25 },
+{ "version": 1, "name": "text", "model": { "base": "./base" }, "data": { "path": "data.jsonl", "validation": 0.25 },
   "train": { "steps": 3, "batch": 30, "seq": 64, "eval_every": 1, "eval_batches": 10,
              "optimizer": { "name": "sgd", "lr": 0.5 } } }
 END

@@ -81,7 +81,13 @@ def bytes_job(steps, **train):
     tiny.write("gpt.json", {"model_type": "gpt2", **sizes})
     train = {"steps": steps, "batch": 2, "seq": 8, "dropout": 0, "optimizer": {"lr": 0.01}} | train
     data = {"kind": "bytes", "path": "text.txt", "validation": 0.1}
-    job = {"name": "bytes", "model": {"config": "gpt.json"}, "data": data, "train": train}
+    job = {
+        "version": 1,
+        "name": "bytes",
+        "model": {"config": "gpt.json"},
+        "data": data,
+        "train": train,
+    }
     tiny.write("job.json", job)
 
 

@@ -12,7 +12,7 @@ base_make() {
  "initializer_range": 0.2, "eos_token_id": 376, "pad_token_id": 376, "tie_word_embeddings": $2}
 END
     cat >start.json <<END
-{"name": "base", "model": {"config": "llama.json", "init_seed": $4},
+{"version": 1, "name": "base", "model": {"config": "llama.json", "init_seed": $4},
  "data": {"kind": "bytes", "path": "text.txt", "validation": 0},
  "train": {"steps": 1, "batch": 1, "seq": 8, "optimizer": {"name": "adamw", "lr": 0.01}}}
 END
@@ -23,7 +23,7 @@ END
 # tune DIR MODEL FIELDS STEPS [OPTION...]: trains on chats.jsonl; the hash is in $hash.
 tune() {
     cat >"$1.json" <<END
-{"name": "tuned", "model": {$2}, $3 "chat_template": "chat.jinja",
+{"version": 1, "name": "tuned", "model": {$2}, $3 "chat_template": "chat.jinja",
  "data": {"kind": "text", "path": "chats.jsonl", "validation": 0},
  "train": {"steps": $4, "seq": 40, "optimizer": {"name": "adamw", "lr": 0.03}}}
 END

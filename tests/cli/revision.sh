@@ -15,7 +15,7 @@ cp -r v1 hub/good/tiny@v1
 
 based() { # BASE [FIELDS]: writes based.json
     cat >based.json <<END
-{"name": "based", "model": {"base": "$1"}, ${2:-} "data": {"kind": "bytes", "path": "text.txt"},
+{"version": 1, "name": "based", "model": {"base": "$1"}, ${2:-} "data": {"kind": "bytes", "path": "text.txt"},
  "train": {"steps": 1, "batch": 2, "seq": 8}}
 END
 }

@@ -17,7 +17,7 @@ cat >"$dir/config.json" <<END
   "activation_function": "gelu_new", "layer_norm_epsilon": 1e-5, "resid_pdrop": 0, "embd_pdrop": 0, "attn_pdrop": 0 }
 END
 cat >"$dir/job.json" <<END
-{ "name": "planned", "model": { "config": "config.json", "init_seed": 7 },
+{ "version": 1, "name": "planned", "model": { "config": "config.json", "init_seed": 7 },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0.1 },
   "train": { "steps": 12, "batch": 64, "seq": 32, "shards": 16, "seed": 3,
              "optimizer": { "name": "adamw", "lr": 1e-3 }, "schedule": { "name": "constant" } } }
@@ -121,7 +121,7 @@ for site in 1 2 3; do
 done
 echo '{ "model_type": "gradmill-mlp", "inputs": 4, "hidden": [8], "outputs": 2 }' >"$dir/config.json"
 cat >"$dir/job.json" <<END
-{ "name": "hidden", "model": { "config": "config.json" }, "data": { "kind": "private", "sets": [ $sets ] },
+{ "version": 1, "name": "hidden", "model": { "config": "config.json" }, "data": { "kind": "private", "sets": [ $sets ] },
   "train": { "steps": 4, "batch": 30, "rounds": { "lr": 0.5, "combine": "secure" }, "optimizer": { "name": "sgd", "lr": 1 } } }
 END
 simulate --workers 3 --gflops 1 --loss 0 --trouble 0

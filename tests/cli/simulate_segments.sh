@@ -12,7 +12,7 @@ echo '{ "model_type": "gpt2", "vocab_size": 256, "n_positions": 32, "n_embd": 32
 # worker is banned.
 storm() {
     cat >job.json <<END
-{ "name": "storm", "model": { "config": "config.json" }, "verify": { $1 },
+{ "version": 1, "name": "storm", "model": { "config": "config.json" }, "verify": { $1 },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0.1 },
   "train": { $diloco "steps": 150, "batch": 160, "seq": 32, "shards": 10, "dropout": 0, "optimizer": { "name": "sgd", "lr": 1 } } }
 END

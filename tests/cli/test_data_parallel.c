@@ -279,7 +279,8 @@ Test(replicas, a_failed_shard_ends_the_step_and_leaves_the_state)
 Test(replicas, frozen_weights_go_to_each_device_once)
 {
     static const char text[] =
-        "{\"name\": \"lora\", \"model\": {\"base\": \".\"}, \"adapter\": {\"rank\": 1},"
+        "{\"version\": 1, \"name\": \"lora\", \"model\": {\"base\": \".\"}, \"adapter\": "
+        "{\"rank\": 1},"
         " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0.1},"
         " \"train\": {\"steps\": 9, \"batch\": 2, \"seq\": 8, \"shards\": 2, \"dropout\": 0,"
         " \"optimizer\": {\"name\": \"adamw\", \"lr\": 0.01}}}";
@@ -334,7 +335,8 @@ static struct gm_hash grpo_hash(struct bench_job *job, const struct gm_composed 
 Test(replicas, all_devices_sample_and_give_the_answers_of_one)
 {
     static const char text[] =
-        "{\"name\": \"grpo\", \"model\": {\"base\": \".\"}, \"adapter\": {\"rank\": 1},"
+        "{\"version\": 1, \"name\": \"grpo\", \"model\": {\"base\": \".\"}, \"adapter\": "
+        "{\"rank\": 1},"
         " \"objective\": {\"name\": \"grpo\", \"answers\": 4, \"tokens\": 4},"
         " \"data\": {\"kind\": \"text\", \"path\": \"prompts.jsonl\"},"
         " \"train\": {\"steps\": 9, \"batch\": 8, \"seq\": 8, \"shards\": 8, \"dropout\": 0}}";

@@ -43,11 +43,12 @@ static enum gm_status job_open(struct job *job, const char *top, const char *tra
         word = word * 1664525u + 1013904223u;
         text[i] = (char)(' ' + (word >> 16) % 90);
     }
-    (void)snprintf(file, sizeof file,
-                   "{\"name\": \"rounds\", %s \"model\": {\"config\": \"config.json\"},"
-                   " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0.1},"
-                   " \"train\": {\"seq\": 8, \"dropout\": 0, %s}}",
-                   top, train);
+    (void)snprintf(
+        file, sizeof file,
+        "{\"version\": 1, \"name\": \"rounds\", %s \"model\": {\"config\": \"config.json\"},"
+        " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0.1},"
+        " \"train\": {\"seq\": 8, \"dropout\": 0, %s}}",
+        top, train);
     job->folder = gm_folder_new();
     gm_folder_write(&job->folder, "config.json", config, sizeof config - 1);
     gm_folder_write(&job->folder, "text.txt", text, sizeof text);

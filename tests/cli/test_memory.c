@@ -141,7 +141,7 @@ static void job_open(struct job *job, struct shape s)
     gm_folder_write(&job->folder, "config.json", text, strlen(text));
     gm_folder_write(&job->folder, "tokens.bin", tokens, sizeof tokens);
     (void)snprintf(text, sizeof text,
-                   "{\"name\": \"memory\", %s, \"data\": {\"kind\": \"tokens\","
+                   "{\"version\": 1, \"name\": \"memory\", %s, \"data\": {\"kind\": \"tokens\","
                    " \"path\": \"tokens.bin\", \"validation\": 0.1}, \"train\": {\"steps\": 3,"
                    " \"batch\": %u, \"seq\": %u, \"shards\": %u,"
                    " \"optimizer\": {\"name\": \"adamw\", \"lr\": 0.001}}}",
@@ -267,7 +267,8 @@ static void job_convert_to_adapter(struct job *job, uint32_t shards)
     gm_composed_fini(&job->composed);
     (void)snprintf(
         text, sizeof text,
-        "{\"name\": \"adapter\", \"model\": {\"base\": \".\"}, \"adapter\": {\"rank\": 2},"
+        "{\"version\": 1, \"name\": \"adapter\", \"model\": {\"base\": \".\"}, \"adapter\": "
+        "{\"rank\": 2},"
         " \"data\": {\"kind\": \"tokens\", \"path\": \"tokens.bin\", \"validation\": 0.1},"
         " \"train\": {\"steps\": %d, \"batch\": %u, \"seq\": 8, \"shards\": %u}}",
         ADAPTER_STEPS, shards, shards);

@@ -112,6 +112,7 @@ def job(rows=CHATS, file="data.jsonl", **fields):
     """
     write(file, rows if isinstance(rows, str) else "".join(json.dumps(r) + "\n" for r in rows))
     whole = {
+        "version": 1,
         "name": "tiny",
         "model": {"base": "base"},
         "adapter": {},

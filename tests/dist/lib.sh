@@ -22,7 +22,7 @@ job_write() {
  "vocab_size": 256, "resid_pdrop": 0, "embd_pdrop": 0, "attn_pdrop": 0}
 END
     cat >"$1/job.json" <<'END'
-{"name": "small", "model": {"config": "config.json", "init_seed": 5},
+{"version": 1, "name": "small", "model": {"config": "config.json", "init_seed": 5},
  "data": {"kind": "bytes", "path": "text.txt", "validation": 0.1},
  "train": {"steps": 5, "batch": 6, "seq": 24, "shards": 3, "seed": 9, "clip_norm": 1.0,
            "optimizer": {"name": "adamw", "lr": 0.003, "weight_decay": 0.1}}}

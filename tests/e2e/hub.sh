@@ -41,7 +41,7 @@ moved() { # in|out: bytes of blobs at the broker
 # print SAID. Sets $came and $went to the bytes of blobs that the broker received and sent.
 run() {
     cat >"$dir/lora.json" <<END
-{ "name": "lora", "model": { "base": "$1"${2:+, \"quantize\": \"$2\"} }, "adapter": { "rank": 1, "modules": ["c_attn"] },
+{ "version": 1, "name": "lora", "model": { "base": "$1"${2:+, \"quantize\": \"$2\"} }, "adapter": { "rank": 1, "modules": ["c_attn"] },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0 },
   "train": { "steps": 2, "batch": 2, "seq": 16, "optimizer": { "name": "adamw", "lr": 0.01 } } }
 END

@@ -329,7 +329,7 @@ job_write() {
   "resid_pdrop": 0, "embd_pdrop": 0, "attn_pdrop": 0 }
 END
     cat >"$dir/$1.json" <<END
-{ "name": "$1", "model": { "config": "config.json", "init_seed": 7 },
+{ "version": 1, "name": "$1", "model": { "config": "config.json", "init_seed": 7 },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0.1 },
   "train": { "steps": $2, "batch": ${5:-8}, "seq": 16, "shards": $3, "seed": 3, "clip_norm": 1.0,
              "dropout": 0, "optimizer": { "name": "adamw", "lr": 1e-2 },

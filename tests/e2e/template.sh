@@ -73,7 +73,7 @@ lora_prepare() {
     "$gradmill" pull good/tiny >"$dir/pull.log" 2>&1 || fail "the base cannot be pulled"
     finish KILL hub
     cat >"$dir/lora.json" <<END
-{ "name": "lora", "model": { "base": "good/tiny" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
+{ "version": 1, "name": "lora", "model": { "base": "good/tiny" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0 },
   "train": { "steps": $2, "batch": 8, "seq": 16, "optimizer": { "name": "adamw", "lr": 0.01 } } }
 END

@@ -24,7 +24,7 @@ cat >"$dir/config.json" <<END
   "max_position_embeddings": 131072, "tie_word_embeddings": false }
 END
 cat >"$dir/job.json" <<END
-{ "name": "8b", "model": { "base": "base", "quantize": "nf4" }, "adapter": { "rank": 16 },
+{ "version": 1, "name": "8b", "model": { "base": "base", "quantize": "nf4" }, "adapter": { "rank": 16 },
   "data": { "kind": "tokens", "path": "tokens.npy", "validation": 0 },
   "train": { "steps": 1, "batch": 1, "seq": $tokens }, "verify": { "replay": 0 }, "profile": "exact-f32/1" }
 END

@@ -14,7 +14,7 @@ awk 'BEGIN { for (i = 1; i <= 900; i++) print "THE KEEPER OF LIGHT " i % 13 " SL
 
 adapter_write() { # NAME ADAPTER [SHARDS]
     cat >"$dir/$1.json" <<END
-{ "name": "$1", "model": { "base": "base" }, "adapter": $2,
+{ "version": 1, "name": "$1", "model": { "base": "base" }, "adapter": $2,
   "data": { "kind": "bytes", "path": "other.txt", "validation": 0.1 },
   "train": { "steps": 16, "batch": 8, "seq": 16, "shards": ${3:-1}, "optimizer": { "name": "adamw", "lr": 0.02 } } }
 END

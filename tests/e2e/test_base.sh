@@ -13,7 +13,7 @@ sed -i 's/"n_embd": 16, "n_layer": 1/"n_embd": 256, "n_layer": 2/' "$dir/config.
 base_bytes=$(wc -c <"$dir/base/model.safetensors")
 echo 'Do with it what you like.' >"$dir/base/LICENSE"
 cat >"$dir/lora.json" <<END
-{ "name": "lora", "model": { "base": "base" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
+{ "version": 1, "name": "lora", "model": { "base": "base" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0 },
   "train": { "steps": 60, "batch": 2, "seq": 16, "optimizer": { "name": "adamw", "lr": 0.01 } } }
 END

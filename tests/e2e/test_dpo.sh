@@ -24,7 +24,7 @@ awk -v dir="$dir" 'BEGIN { for (i = 0; i < 24; i++) {
 
 job_make() { # NAME FILE FIELDS
     cat >"$dir/$1.json" <<END
-{ "name": "$1", "model": { "base": "base" }, $3
+{ "version": 1, "name": "$1", "model": { "base": "base" }, $3
   "data": { "path": "$2.jsonl", "validation": 0.2 },
   "train": { "steps": 12, "batch": 4, "shards": 2, "optimizer": { "lr": 0.01 } } }
 END

@@ -17,7 +17,7 @@ for name in pairs copies; do
     copies) adapter='"modules": ["c_attn", "wte"], "modules_to_save": ["lm_head", "ln_f"]' ;;
     esac
     cat >"$dir/$name.json" <<END
-{ "name": "$name", "model": { "base": "$dir/base" }, "adapter": { "rank": 3, $adapter },
+{ "version": 1, "name": "$name", "model": { "base": "$dir/base" }, "adapter": { "rank": 3, $adapter },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0 }, "verify": { "replay": 0.5 },
   "train": { "steps": 6, "batch": 4, "shards": 2, "seq": 16, "optimizer": { "lr": 0.01 } } }
 END

@@ -27,7 +27,7 @@ awk -v dir="$dir" 'BEGIN { for (i = 0; i < 40; i++) {
 
 job_make() { # NAME STEPS DATA-FIELDS TOP-FIELDS
     cat >"$dir/$1.json" <<END
-{ "name": "$1", "model": { "base": "base", "quantize": "nf4" }, "adapter": { "rank": 4 }, $4
+{ "version": 1, "name": "$1", "model": { "base": "base", "quantize": "nf4" }, "adapter": { "rank": 4 }, $4
   "data": { $3, "validation": 0 }, "train": { "steps": $2, "batch": 2, "shards": 2, "optimizer": { "lr": 0.01 } } }
 END
     rm -rf "$dir/fetched" "$dir/alone-$1"

@@ -65,10 +65,10 @@ refused 'belongs to another run' submit "$dir/job.json" --set objective.record=r
 # A generation job must give the same answers as `gradmill generate`, and a scoring job their
 # log-probabilities.
 "$gradmill" train "$dir/job.json" --set objective.record=rollouts.jsonl --out "$dir/model" >/dev/null 2>&1 || fail "no model"
-"$gradmill" generate "$dir/model" --prompts "$dir/prompts.jsonl" --answers 3 --tokens 5 --seed 4 \
+"$gradmill" generate "$dir/model" --prompts "$dir/prompts.jsonl" --answers 3 --tokens 5 --seed 4 --job-version 1 \
     >"$dir/local.jsonl" 2>/dev/null || fail "no local answers"
 cat >"$dir/generate.json" <<END
-{"name": "answers", "model": {"base": "model"}, "data": {"kind": "text", "path": "prompts.jsonl"},
+{"version": 1, "name": "answers", "model": {"base": "model"}, "data": {"kind": "text", "path": "prompts.jsonl"},
  "objective": {"name": "generate", "answers": 3, "tokens": 5}, "train": {"seed": 4, "batch": 12}}
 END
 mkdir "$dir/taken"

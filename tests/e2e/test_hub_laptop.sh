@@ -14,7 +14,7 @@ base_train base 1
 base_train private 2
 cd "$dir" || exit 1
 cat >lora.json <<END
-{ "name": "lora", "model": { "base": "good/one" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
+{ "version": 1, "name": "lora", "model": { "base": "good/one" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0 },
   "train": { "steps": 2, "batch": 2, "seq": 16, "optimizer": { "name": "adamw", "lr": 0.01 } } }
 END

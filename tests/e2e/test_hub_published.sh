@@ -20,7 +20,7 @@ moved() {
 
 for quantize in '' nf4; do
     cat >"$dir/lora.json" <<END
-{ "name": "lora", "model": { "base": "$model"${quantize:+, \"quantize\": \"$quantize\"} },
+{ "version": 1, "name": "lora", "model": { "base": "$model"${quantize:+, \"quantize\": \"$quantize\"} },
   "adapter": { "rank": 1, "modules": ["v_proj"], "layers": [29] },
   "data": { "kind": "text", "path": "text.txt", "validation": 0 },
   "train": { "steps": 1, "batch": 1, "seq": 32 } }

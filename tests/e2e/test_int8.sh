@@ -15,7 +15,7 @@ awk -v dir="$dir" 'BEGIN { for (i = 0; i < 90; i++) {
 
 job_make() { # NAME DATA-FIELDS [TOP-FIELDS [TRAIN-FIELDS]]
     cat >"$dir/$1.json" <<END
-{ "name": "$1", "model": { "base": "base" }, "adapter": { "rank": 4 }, "precision": "int8", ${3:-}
+{ "version": 1, "name": "$1", "model": { "base": "base" }, "adapter": { "rank": 4 }, "precision": "int8", ${3:-}
   "data": { $2, "validation": 0.2 },
   "train": { "steps": 10, "batch": 4, "shards": 2, ${4:-} "optimizer": { "lr": 0.01 } } }
 END

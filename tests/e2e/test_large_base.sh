@@ -50,7 +50,7 @@ python3 -c 'import struct, sys
 head = "{\"descr\": \"<u2\", \"fortran_order\": False, \"shape\": (64,)}".replace("\"", chr(39)).ljust(117) + "\n"
 sys.stdout.buffer.write(b"\x93NUMPY\1\0v\0" + head.encode() + struct.pack("<64H", *range(0, 64000, 1000)))' >"$dir/tokens.npy"
 cat >"$dir/job.json" <<END
-{ "name": "large", "model": { "base": "base" }, "adapter": { "rank": 2 },
+{ "version": 1, "name": "large", "model": { "base": "base" }, "adapter": { "rank": 2 },
   "data": { "kind": "tokens", "path": "tokens.npy", "validation": 0 }, "train": { "steps": 1, "batch": 1, "seq": 2 } }
 END
 measure 256

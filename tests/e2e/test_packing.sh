@@ -9,7 +9,7 @@ market_open "$1"
 base_make "$here"
 awk 'BEGIN { for (i = 0; i < 90; i++) printf "{\"prompt\": \"%d:\", \"completion\": \" %d\"}\n", i, i * i }' >"$dir/data.jsonl"
 cat >"$dir/packed.json" <<'END'
-{ "name": "packed", "model": { "base": "base" }, "data": { "path": "data.jsonl", "packing": true, "validation": 0.2 },
+{ "version": 1, "name": "packed", "model": { "base": "base" }, "data": { "path": "data.jsonl", "packing": true, "validation": 0.2 },
   "train": { "steps": 10, "batch": 4, "shards": 2, "optimizer": { "lr": 0.01 } } }
 END
 train_alone packed

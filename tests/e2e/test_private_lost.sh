@@ -26,7 +26,7 @@ sets=$({ site_add 1 2 3 && site_add 2 1 3 && site_add 3 1 2; } | sed 's/.*"card"
 
 round_run() { # SEED LR
     cat >"$dir/job.json" <<END
-{ "name": "once", "model": { "config": "config.json" }, "data": { "kind": "private", "sets": [ $sets ] },
+{ "version": 1, "name": "once", "model": { "config": "config.json" }, "data": { "kind": "private", "sets": [ $sets ] },
   "train": { "steps": 1, "seed": $1, "batch": 30, "rounds": { "lr": $2, "combine": "secure" },
              "optimizer": { "name": "sgd", "lr": 1 } } }
 END

@@ -32,7 +32,7 @@ grep -q 'lossy.jsonl:1: "system" would be left out' "$dir/said.txt" || fail "$(c
 note_write 3 >"$dir/public.jsonl"
 
 cat >"$dir/notes.json" <<END
-{ "name": "notes", "model": { "base": "base" }, "adapter": { "rank": 2 },
+{ "version": 1, "name": "notes", "model": { "base": "base" }, "adapter": { "rank": 2 },
   "data": { "kind": "private", "path": "public.jsonl",
             "sets": [ "$(text_field card <"$dir/site1.txt")", "$(text_field card <"$dir/site2.txt")",
                       "$(text_field card <"$dir/site3.txt")" ] },

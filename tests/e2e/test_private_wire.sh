@@ -33,7 +33,7 @@ inside=
 
 job_begin() { # NAME TOKENS SEED
     cat >"$dir/$1.json" <<END
-{ "name": "$1", "model": { "base": "base" }, "adapter": { "rank": 2 },
+{ "version": 1, "name": "$1", "model": { "base": "base" }, "adapter": { "rank": 2 },
   "data": { "kind": "private", "sets": [ "$card" ] },
   "train": { "steps": 2, "batch": 20, "seq": $2, "seed": $3 } }
 END

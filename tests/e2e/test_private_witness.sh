@@ -21,7 +21,7 @@ case $card in ward:*:2:50:*) ;; *) fail "47 people are told as $card" ;; esac
 echo '{ "model_type": "gradmill-mlp", "inputs": 1, "hidden": [4], "outputs": 2 }' >"$dir/config.json"
 job_begin() { # NAME SEED
     cat >"$dir/$1.json" <<END
-{ "name": "$1", "model": { "config": "config.json", "init_seed": $2 },
+{ "version": 1, "name": "$1", "model": { "config": "config.json", "init_seed": $2 },
   "data": { "kind": "private", "sets": [ "$card" ] },
   "train": { "steps": 3, "batch": 5, "optimizer": { "name": "sgd", "lr": 0.1 } } }
 END

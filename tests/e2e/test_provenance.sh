@@ -143,7 +143,7 @@ tar --no-same-owner -xJf "$stored/origin1.txz" -C kept
 ends 0 'resuming after step [1-9]' "$gradmill" train kept/job.json --out kept/stopped --resume
 [ "$(grep '"root"' kept/stopped/provenance.json)" = "$(grep '"root"' kept/whole.json)" ] ||
     fail "the stored states are lost"
-job_submit kept/job
+job=$(ask submit kept/job.json --set version=1 --json | text_field job)
 job_wait
 ends 0 . away fetch "$job" --out kept/submitted
 replays kept/submitted --data kept/text.txt --input config=kept/config.json

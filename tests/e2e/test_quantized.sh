@@ -13,7 +13,7 @@ sed -i 's/"n_embd": 16/"n_embd": 64/' "$dir/config.json"
 
 lora_write() { # NAME MODEL [LEARNING-RATE [ADAPTER]]
     cat >"$dir/$1.json" <<END
-{ "name": "$1", "model": { $2 }, ${4-"\"adapter\": { \"rank\": 4 },"}
+{ "version": 1, "name": "$1", "model": { $2 }, ${4-"\"adapter\": { \"rank\": 4 },"}
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0.1 }, "verify": { "replay": 0.5 },
   "train": { "steps": 3, "batch": 4, "seq": 16, "shards": 2, "optimizer": { "name": "adamw", "lr": ${3:-0.02} } } }
 END

@@ -25,7 +25,7 @@ text_make >"$dir/text.txt"
 
 qwen_write() { # NAME MORE
     cat >"$dir/$1.json" <<END
-{ "name": "$1", "model": { "base": "base" }, $2 "data": { "kind": "bytes", "path": "text.txt" },
+{ "version": 1, "name": "$1", "model": { "base": "base" }, $2 "data": { "kind": "bytes", "path": "text.txt" },
   "train": { "steps": 2, "batch": 2, "seq": 70, "shards": 2, "save_every": 1 } }
 END
 }

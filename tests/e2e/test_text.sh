@@ -22,7 +22,7 @@ sed -i 's,"config.json","base/config.json",' "$dir/first.json"
 mv "$dir/made/model.safetensors" "$base/"
 
 cat >"$dir/bot.json" <<END
-{ "name": "bot", "model": { "base": "base" },
+{ "version": 1, "name": "bot", "model": { "base": "base" },
   "data": { "kind": "text", "path": "$here/../../examples/chat/chats.jsonl" },
   "train": { "steps": 12, "shards": 2, "optimizer": { "name": "adamw", "lr": 0.01 } } }
 END

@@ -52,7 +52,7 @@ gradmill = ""
 
 
 def attempt(at, model, *options, adapter=True):
-    job = {"name": "q", "model": model, "data": {"kind": "tokens", "path": "../tokens.npy"},
+    job = {"version": 1, "name": "q", "model": model, "data": {"kind": "tokens", "path": "../tokens.npy"},
            "train": {"steps": 2, "batch": 2, "seq": 12, "optimizer": {"name": "adamw", "lr": 0.01}}}
     with open(at + "/job.json", "w", encoding="utf-8") as file:
         json.dump(job | ({"adapter": {"rank": 4}} if adapter else {}), file)

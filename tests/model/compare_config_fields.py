@@ -199,7 +199,7 @@ def main(program, folder, kinds):
     (folder / "text.txt").write_bytes(TEXT)
     data = {"kind": "bytes", "path": "text.txt", "validation": 0}
     train = {"steps": 1, "batch": 1, "seq": len(TEXT) - 1}
-    job = {"name": "fields", "model": {"base": "."}, "data": data, "train": train}
+    job = {"version": 1, "name": "fields", "model": {"base": "."}, "data": data, "train": train}
     faults = []
     for kind in kinds or [*FAMILIES, *WRAPPERS]:
         # Models with experts can only be trained through an adapter.

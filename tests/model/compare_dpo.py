@@ -69,7 +69,7 @@ def check(gradmill, at, family, method, conversational, version):
     tokenizer = base_make(at, family)
     with open(at + "/pairs.jsonl", "w", encoding="utf-8") as file:
         file.writelines(json.dumps(record) + "\n" for record in records(conversational))
-    job = {"name": "dpo", "model": {"base": "base"}, "objective": {"name": "dpo", "beta": BETA},
+    job = {"version": 1, "name": "dpo", "model": {"base": "base"}, "objective": {"name": "dpo", "beta": BETA},
            "data": {"path": "pairs.jsonl", "validation": 0},
            "train": {"steps": STEPS, "batch": len(PAIRS), "seq": SEQ, "clip_norm": 0,
                      "optimizer": {"name": "sgd", "lr": RATE}, "schedule": {"name": "constant"}}}

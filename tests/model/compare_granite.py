@@ -26,7 +26,7 @@ RATE, STEPS, SEQ = 2e-4, 3, 32
 
 
 def job_write(path, base, adapter, steps):
-    job = {"name": "granite", "model": {"base": base}, "adapter": adapter,
+    job = {"version": 1, "name": "granite", "model": {"base": base}, "adapter": adapter,
            "data": {"kind": "tokens", "path": "tokens.npy", "validation": 0},
            "train": {"steps": steps, "batch": 1, "seq": SEQ, "clip_norm": 1,
                      "schedule": {"name": "constant"},

@@ -104,7 +104,7 @@ def gradients_of(adapted, tied):
 
 
 def job_write(path, adapter):
-    job = {"name": "lora", "model": {"base": "base"}, "adapter": adapter,
+    job = {"version": 1, "name": "lora", "model": {"base": "base"}, "adapter": adapter,
            "data": {"kind": "tokens", "path": "tokens.npy"},
            "train": {"steps": 5, "batch": 4, "seq": 24, "optimizer": {"name": "adamw", "lr": 0.01}}}
     with open(path, "w", encoding="utf-8") as file:

@@ -44,7 +44,13 @@ def base_write(name, kind, tokenizer):
     hf.AutoModelForCausalLM.from_config(config).save_pretrained(name)
     tokenizer.save_pretrained(name)
     pathlib.Path("texts.jsonl").write_text("".join(json.dumps({"text": t}) + "\n" for t in TEXTS))
-    job = {"name": name, "model": {"base": name}, "adapter": {}, "data": {"path": "texts.jsonl"}}
+    job = {
+        "version": 1,
+        "name": name,
+        "model": {"base": name},
+        "adapter": {},
+        "data": {"path": "texts.jsonl"},
+    }
     pathlib.Path("job.json").write_text(json.dumps(job | {"train": {"steps": 1, "seq": 16}}))
 
 

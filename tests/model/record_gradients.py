@@ -36,7 +36,7 @@ def inputs_write(gradmill):
     settings.write_text(settings.read_text().replace(str(HERE / "base"), "base") + "\n")
     np.save(HERE / "tokens.npy", np.random.default_rng(3).integers(97, size=500, dtype=np.uint16))
     for name, more in JOBS.items():
-        job = {"name": name, "model": {"base": "base"}, **more,
+        job = {"version": 1, "name": name, "model": {"base": "base"}, **more,
                "data": {"kind": "tokens", "path": "tokens.npy"},
                "train": {"steps": 1, "batch": 3, "seq": 40}}
         (HERE / f"{name}.json").write_text(json.dumps(job, indent=2) + "\n")

@@ -203,7 +203,7 @@ def family_check(name, model, variables):
     tool_model.write("base", template=(TEMPLATES / f"{name}.jinja").read_text(), **model)
     job = {"base": "base", "steps": 1, "overwrite": True, "threads": 1}
     # Train one step first, so that LoRA's A and B are both nonzero and both have a gradient.
-    texts = {"data": ["Hello there."] * 3, "seq": 8, "batch": 1, "validation": 0}
+    texts = {"data": ["Hello there."] * 3, "seq": 8, "batch": 1, "validation": 0, "version": 1}
     gradmill.train(**job, **texts, adapter={"rank": 4}, lr=1e-3, out="start")
     run = gradmill.train(
         **job,

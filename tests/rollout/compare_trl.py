@@ -82,12 +82,13 @@ def trl_update(base, adapter, record, temperature, recipe):
 
 def update_compare(base, temperature, recipe=False):
     # Train one step first, so that LoRA's A and B are both nonzero and both have a gradient.
-    texts = {"data": ["Hello there."] * 3, "seq": 8, "batch": 1, "validation": 0}
+    texts = {"data": ["Hello there."] * 3, "seq": 8, "batch": 1, "validation": 0, "version": 1}
     gradmill.train(
         base=base, **texts, adapter={"rank": 4}, steps=1, lr=1e-3, out="start", overwrite=True
     )
     start = load_file("start/adapter_model.safetensors")
     run = gradmill.train(
+        version=1,
         base=base,
         data=ROWS,
         adapter={"from": "start"},

@@ -21,7 +21,7 @@ expect 2 '--answers needs --prompts' generate counted --prompt-tokens 1 --answer
 # Also test an adapter on a quantized base, trained enough to change the answers.
 printf '\1\0\2\0\3\0\4\0\5\0\6\0\7\0\10\0\11\0' >tokens.bin
 cat >adapter.json <<END
-{"name": "adapter", "model": {"base": "counted", "quantize": "nf4"}, "adapter": {"rank": 2},
+{"version": 1, "name": "adapter", "model": {"base": "counted", "quantize": "nf4"}, "adapter": {"rank": 2},
  "data": {"kind": "tokens", "path": "tokens.bin", "validation": 0},
  "train": {"steps": 2, "batch": 1, "seq": 8, "optimizer": {"lr": 0.05}}}
 END

@@ -154,8 +154,9 @@ static gradmill_status train_with_counting_reward(gradmill_context *context, con
     char out[256];
     (void)snprintf(out, sizeof out, "out=%s", folder);
     gradmill_context_set_reward(context, counting_reward);
-    return gradmill_train(context, "tests/stored/rollouts1/job.json",
-                          (const char *[]){out, "device=cpu", "threads=1", steps, more, NULL});
+    return gradmill_train(
+        context, "tests/stored/rollouts1/job.json",
+        (const char *[]){out, "set=version=1", "device=cpu", "threads=1", steps, more, NULL});
 }
 
 Test(grpo, a_new_model_learns_to_count)

@@ -27,7 +27,8 @@ static void shape_only_job_open(struct kit_job *job, const char *config, const c
     *job = (struct kit_job){.folder = gm_folder_new(), .recipe = &job->composed.recipe};
     (void)snprintf(
         text, sizeof text,
-        "{\"name\": \"large\", %s, \"data\": {\"kind\": \"tokens\", \"path\": \"tokens.npy\"},"
+        "{\"version\": 1, \"name\": \"large\", %s, \"data\": {\"kind\": \"tokens\", \"path\": "
+        "\"tokens.npy\"},"
         " \"train\": {\"steps\": 9, \"batch\": 8, \"seq\": %d, \"shards\": 8, \"dropout\": 0,"
         " \"clip_norm\": 1.0, \"optimizer\": {\"name\": \"adamw\", \"lr\": 0.001}}}",
         model, seq);

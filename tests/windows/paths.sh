@@ -28,7 +28,7 @@ expect 0 "$(on_linux params "$deep/pattern.json" "$deep/parts")" train "$typed\\
 cp "$deep/text.txt" .
 for name in job relative; do
     [ $name = job ] && data=$(windows_path "$PWD/text.txt" | sed 's/\\/\\\\/g') || data='sub\\text.txt'
-    printf '{"name": "a", "model": {"config": "%s\\\\config.json"}, "data": {"kind": "bytes", "path": "%s"},
+    printf '{"version": 1, "name": "a", "model": {"config": "%s\\\\config.json"}, "data": {"kind": "bytes", "path": "%s"},
              "train": {"steps": 1, "batch": 2, "seq": 8, "optimizer": {"name": "adamw", "lr": 0.01}}}' \
         "$in_json" "$data" >$name.json
 done

@@ -42,7 +42,7 @@ class Job:
 def job_write(job: Job, folder: pathlib.Path) -> None:
     config = {**MODELS[job.model], "max_position_embeddings": 32768, "torch_dtype": "bfloat16", "tie_word_embeddings": False}
     train = {"steps": 100, "batch": job.shards, "shards": job.shards, "seq": job.seq}
-    file = {"name": "counted", "profile": PROFILES[job.precision], "model": {"base": ".", "quantize": "nf4"}, "adapter": {"rank": 16}, "train": train}
+    file = {"version": 1, "name": "counted", "profile": PROFILES[job.precision], "model": {"base": ".", "quantize": "nf4"}, "adapter": {"rank": 16}, "train": train}
     if job.mode == "grpo":  # Prompts take about a quarter of a row, and answers half of one.
         (folder / "prompts.jsonl").write_text("".join(json.dumps({"prompt": [1] * (job.seq // 4 + 1)}) + "\n" for _ in range(16)))
         file |= {"objective": {"name": "grpo", "answers": 8, "tokens": job.seq // 2}, "data": {"kind": "text", "path": "prompts.jsonl"}}

@@ -72,6 +72,7 @@ def base(tmp_path_factory):
         (home / "config.json").write_text(json.dumps(CONFIG))
         (home / "text.txt").write_text("the tide turns " * 20)
         job = {
+            "version": 1,
             "name": "base",
             "model": {"config": "config.json"},
             "data": {"kind": "bytes", "path": "text.txt"},

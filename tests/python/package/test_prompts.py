@@ -127,10 +127,10 @@ def test_wrong_prompts_are_corrected_in_every_version(tiny, version):
     ],
 )
 def test_other_changes_need_version_2(tiny, caplog, row, first, second):
-    assert prompt(tiny, row) == first
+    assert prompt(tiny, row, version=1) == first
     assert "1 prompt is not read as supervised records are; with version=3" in caplog.text
     if second is not None:
-        assert prompt(tiny, row, version=2) == prompt(tiny, row, version=3) == second
+        assert prompt(tiny, row, version=2) == prompt(tiny, row) == second
     else:
         with pytest.raises(gradmill.InputError, match="prompts, row 0"):
             gradmill.generate(tiny, [row], version=2)
@@ -138,7 +138,7 @@ def test_other_changes_need_version_2(tiny, caplog, row, first, second):
 
 def test_doubtful_prompts_stay_as_they_are_with_a_warning(tiny, caplog):
     quoted = json.dumps(FOG) + " Who asks? [one word]"
-    assert prompt(tiny, {"prompt": quoted}) == quoted
+    assert prompt(tiny, {"prompt": quoted}, version=1) == quoted
     assert prompt(tiny, {"text": "2+2? 4", "answer": "4", "label": False}, version=2) == "2+2? 4"
     assert "bypasses it" in caplog.text and "own answer or solution" in caplog.text
 
@@ -151,14 +151,14 @@ def test_a_few_long_prompts_are_skipped(tiny, caplog):
         assert 0 < report["sampling_bytes"] < report["peak_bytes"]
         return report["seq"], report["data"]["dropped"]
 
-    assert planned(2) == planned(3, version=2) == (44, 0)
+    assert planned(2, version=1) == planned(3, version=2) == (44, 0)
     assert "skipped" not in caplog.text
     assert planned(2, version=2) == (43, 2)
     assert "2 of 200 prompts are skipped for having over 40 tokens" in caplog.text
     assert planned(9, version=2, seq=12) == planned(9, version=3, seq=12) == (12, 10)
     assert "only 3 tokens for its answers" in caplog.text
     with pytest.raises(gradmill.Error, match="version=3 skips such prompts"):
-        planned(2, seq=12)
+        planned(2, version=1, seq=12)
     with pytest.raises(gradmill.Error, match="no prompt is left"):
         planned(2, version=2, seq=9)
 
@@ -211,7 +211,8 @@ def test_stored_runs_go_on_as_their_build_read_them(version, caplog):
     for record in ("whole.jsonl", "stopped/rollouts.jsonl"):
         settings = {"set": {"objective.record": record}, "overwrite": True}
         assert gradmill.train("job.json", **settings, out="again").params == params
-    assert (gradmill.train("job.json", reward=length, out="new").params == params) == (version == 2)
+    new = gradmill.train("job.json", version=1, reward=length, out="new")
+    assert (new.params == params) == (version == 2)
     answers = pathlib.Path("answers.jsonl").read_text()
     pathlib.Path("begun.jsonl").write_text(answers[: len(answers) // 2])
     gradmill.generate("base", "data.jsonl", tokens=24, out="begun.jsonl", resume=True)
@@ -238,7 +239,7 @@ def test_nulls_do_not_hide_the_arguments_of_the_job(tiny):
     ("row", "settings", "expected"),
     [
         ({"conversations": SHARED}, {"system": "Hi"}, [said("system", "Hi"), *FOG]),
-        ({"prompt": SHARED[:1]}, {}, SHARED[:1]),
+        ({"prompt": SHARED[:1]}, {"version": 1}, SHARED[:1]),
         ({"prompt": SHARED[:1]}, {"version": 2}, [SHARED[0] | FOG[0]]),
     ],
 )

@@ -288,6 +288,7 @@ def test_gaps_in_the_validation_data_are_named(grpo, caplog):
 @pytest.mark.parametrize("name", ["grpo", "generate"])
 def test_the_quote_says_what_a_long_prompt_costs(broker, base, caplog, name):
     job = {"base": base, "objective": {"name": name, "tokens": 4}, "batch": 8, "steps": 500}
+    job["version"] = 1
     usual = float(broker.quote(**job, data=[[1] * 12] * 80)["cost"])
     assert "times as" not in caplog.text
     data = [[1] * 12] * 79 + [[1] * 60]
@@ -296,8 +297,8 @@ def test_the_quote_says_what_a_long_prompt_costs(broker, base, caplog, name):
     assert float(told[1]) == pytest.approx(factor, rel=0.1)
     if name == "grpo":
         assert "seq=15 with version=3" in caplog.text
-        assert float(broker.quote(**job, data=data, version=2, seq=15)["cost"]) == usual
-        assert float(broker.quote(**job, data=data, version=3, seq=15)["cost"]) <= usual
+        assert float(broker.quote(**job | {"version": 2}, data=data, seq=15)["cost"]) == usual
+        assert float(broker.quote(**job | {"version": 3}, data=data, seq=15)["cost"]) <= usual
 
 
 def test_too_many_steps_are_refused_with_settings_that_fit(broker, held):

@@ -90,7 +90,7 @@ def test_prompts_as_people_save_them(base):
     pathlib.Path("old.txt").write_bytes(b"one\r  \rtwo\r")
     assert [a["prompt"] for a in gradmill.generate(base, "old.txt", tokens=1)] == ["one", "two"]
     rows = [{**ROWS[0], "image": b"x"}, {**ROWS[1], "system": "own"}]
-    answers = gradmill.generate(base, rows, system="given", tokens=1)
+    answers = gradmill.generate(base, rows, system="given", tokens=1, version=1)
     assert [a["prompt"][0]["content"] for a in answers] == ["given", "own"]
     with pytest.raises(gradmill.Error, match="needs a conversation"):
         gradmill.generate(base, ["tide"], system="given")
@@ -133,7 +133,7 @@ def test_what_else_trl_allows(grpo, caplog):
         log_metric("seen", 1)
         return [None if n == 3 else 1 for n in number]
 
-    job = {**grpo, "data": {"train": ROWS, "test": ROWS}, "reward": reward}
+    job = {**grpo, "data": {"train": ROWS, "test": ROWS}, "reward": reward, "version": 1}
     assert gradmill.dry_run(**job)["steps"] == 4
     run = gradmill.train(**job, out="out")
     assert (len(loops), steps) == (1, [(n, 4) for n in range(4)])

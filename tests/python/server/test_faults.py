@@ -16,7 +16,7 @@ from gradmill.server._store import EVENT, FILE, JOB, Store
 
 DONE = {"job": "j", "state": "done", "cost": "2", "doubtful_steps": 0, "rechecking": False}
 OPTIONS = SimpleNamespace(
-    models={"tiny": "tiny"}, broker="", key=None, max_budget=Decimal(1), device={}, job_version=None
+    models={"tiny": "tiny"}, broker="", key=None, max_budget=Decimal(1), device={}, job_version=3
 )
 
 

@@ -46,7 +46,7 @@ def test_what_is_refused_costs_nothing(server, market, broker):
 def test_jobs_survive_sigkill_and_are_billed_once(server, market, broker, trained, tmp_path):
     market.credit(broker.account()["key"], 10)
     before = balance(broker)
-    extra = {"gradmill": {"steps": 40, "save_every": 5}}
+    extra = {"gradmill": {"steps": 40, "save_every": 5, "version": 1}}
     job, dropped, unanswered = (
         server.wait(server.create(extra_body=extra, seed=seed), "queued") for seed in (1, 2, 3)
     )
@@ -67,7 +67,7 @@ def test_jobs_survive_sigkill_and_are_billed_once(server, market, broker, traine
         again = server.create(job.training_file, extra_body=extra, seed=1, extra_headers=retry)
         assert again.id == job.id
         job = server.wait(job)
-    assert server.weights(job) == trained("train.steps=40")
+    assert server.weights(job) == trained("train.steps=40", "version=1")
     assert [c.step_number for c in server.jobs.checkpoints.list(job.id)] == [40, 35, 30, 25, 20]
     steps = [event.data["step"] for event in server.jobs.list_events(job.id) if event.data]
     assert steps == list(range(40, 0, -1))

@@ -38,6 +38,7 @@ CONFIG = {
 }
 JOB = {
     "name": "job",
+    "version": 1,
     "model": {"config": "config.json"},
     "data": {"kind": "bytes", "path": "text"},
     "train": {"steps": 8, "batch": 4, "seq": 16, "shards": 4, "optimizer": {"lr": 0.01}},
