@@ -10,11 +10,15 @@ import os
 import uuid
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import IO
+from typing import IO, Any
 
 _NAMES = ("job.json", "data.jsonl", "validation.jsonl")
 # This file records the size and mtime of each file that we wrote. No other file is ever replaced.
 _LIST = ".gradmill-written.json"
+_RUN_RECORDS = (
+    *("state/checkpoint.cbor", "state/run.json", "provenance.json"),
+    *("rollouts.jsonl", "submission.txt", "sweep.json"),
+)
 
 
 def _numbered_paths(folder: Path, name: str) -> Iterator[Path]:
@@ -35,6 +39,17 @@ def _size_and_mtime(path: Path) -> list[int]:
 def latest_job(folder: Path) -> Path:
     """The job file of the last run in the folder."""
     return [folder / "job.json", *_existing_numbered_paths(folder, "job.json")][-1]
+
+
+def begun_job(folder: Path) -> dict[str, Any] | None:
+    """Returns the recorded job of the run that has begun in the folder, or None without a run."""
+    if not any((folder / name).is_file() for name in _RUN_RECORDS):
+        return None
+    for path in (folder / "state/run.json", folder / "submitted-job.json", latest_job(folder)):
+        with contextlib.suppress(OSError, TypeError, ValueError):
+            record = dict(json.loads(path.read_bytes()))
+            return dict(record.get("job", record))
+    return {}
 
 
 class Files:

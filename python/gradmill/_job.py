@@ -51,6 +51,7 @@ _REPLACES = {
 # In these fields null is a meaningful value, so None is not dropped.
 _WITH_NULLS = ("data.columns", "data.chat_template_kwargs", "model.config", "objective.tools")
 _JOB_FILE_MAX_BYTES = 1 << 20
+LATEST_VERSION = 3
 
 
 def _field_get(job: Record, field: str) -> Any:
@@ -189,7 +190,10 @@ def in_rows(message: str, path: Path, what: str) -> str:
 
 
 class JobFile:
-    """A job built from a file and keywords, with its in-memory rows and its command's options."""
+    """A job built from a file and keywords, with its in-memory rows and its command's options.
+
+    `continued` is the output folder, if the call goes on with a run that has begun there.
+    """
 
     def __init__(
         self,
@@ -197,6 +201,7 @@ class JobFile:
         keywords: Record,
         verb_options: Sequence[str],
         progress: Progress,
+        continued: Path | None = None,
     ) -> None:
         if path is not None and not _data.is_path(path):
             raise error("USAGE", f"job: expected a job file's path, not {type(path).__name__}")
@@ -204,6 +209,9 @@ class JobFile:
             path = Path(path, "job.json")  # This is the folder of an exported model.
         self._options = {k: v for k, v in keywords.items() if k in verb_options}
         self._progress = progress
+        begun = None if continued is None else _folder.begun_job(continued)
+        # This is None if the run's record states no version, which the library then supplies.
+        self._default_version = LATEST_VERSION if begun is None else begun.get("version")
         self.rows: Record = {}
         self._row_files: dict[str, Path] = {}
         self._job = _read(Path(path)) if path is not None else {}
@@ -236,8 +244,9 @@ class JobFile:
         return objective.get("name") if isinstance(objective, Mapping) else objective
 
     def _split_take(self, given: Record, validation: Any) -> None:
-        name, version = self._objective(given), given.get("version", self._job.get("version", 1))
-        if name == "grpo" and version == 1:
+        name = self._objective(given)
+        version = given.get("version", self._job.get("version", self._default_version))
+        if name == "grpo" and version in (1, None):
             _library.logger.warning(
                 "the data's held-out split is not used; pass it as validation=, or set version=3"
             )
@@ -310,6 +319,13 @@ class JobFile:
         return kept
 
     def write(self, folder: Path, overwrite: bool = False, continues: bool = False) -> None:
+        """Writes the job into the folder of its run, where its version stays on record."""
+        repeats = _field_get(self._job, "objective.record") is not None  # That has a version too.
+        if "version" not in self._job and self._default_version is not None and not repeats:
+            self._job = {"version": self._default_version, **self._job}
+        self._files_write(folder, overwrite, continues)
+
+    def _files_write(self, folder: Path, overwrite: bool = False, continues: bool = False) -> None:
         folder.mkdir(parents=True, exist_ok=True)
         self.files = _folder.Files(folder)
         if self._source is not None and self._source.resolve().parent == folder.resolve():
@@ -367,5 +383,5 @@ class JobFile:
     def call_once(self, function: str, *handle: object, **more: object) -> Record:
         """Writes the job to a temporary folder, for a call that has no output folder."""
         with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
-            self.write(Path(folder))
+            self._files_write(Path(folder))
             return self.call(function, *handle, **more)

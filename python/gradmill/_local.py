@@ -122,19 +122,19 @@ def train(
     batch = _batch.Batch(settings, cancel)
     watch = Progress(progress, batch.cancel, on_event, callback)
     changed = None if resume and _has_tools(job, tools) else tools
-    job_file = _job.JobFile(job, {**settings, "tools": changed}, TRAIN_OPTIONS, watch)
+    remedy = ["the same call"] if settings.get("ssh") or batch.limited else []
+    overwrite = bool(settings.get("overwrite"))
+    continued = folder if (resume or remedy) and not overwrite else None
+    job_file = _job.JobFile(job, {**settings, "tools": changed}, TRAIN_OPTIONS, watch, continued)
     job_file.of_keywords = of_keywords
     if reward is not None and not job_file.rewarded:
         raise error("USAGE", 'reward= needs objective="grpo"')
-    remedy = ["the same call"] if settings.get("ssh") or batch.limited else []
     watch.scorer = None if reward is None else _reward.Scorer(reward, *remedy)
     watch.tools = _tools.runner(tools)
     saved_before = _has_state(folder)
     try:
         with batch.signals_taken():
-            overwrite = bool(settings.get("overwrite"))
-            continues = saved_before and not overwrite and bool(resume or remedy)
-            job_file.write(folder, overwrite, continues)
+            job_file.write(folder, overwrite, continues=saved_before and continued is not None)
             result = job_file.call("train", out=folder, resume=bool(resume))
     except BaseException:
         started = watch.history or (_has_state(folder) and not saved_before)
@@ -320,7 +320,7 @@ class Model(Closing):
     """A model or adapter that is loaded for generation. Calls from several threads take turns.
 
     `adapter="merged"` adds an adapter's weights to its base model. `adapter="unmerged"` keeps them
-    separate, which is the default if the adapter's job file had "version": 3.
+    separate, which is the default if the adapter was trained by a job of version 3.
     """
 
     def __init__(

@@ -18,7 +18,9 @@ from ._sweep import Sweep
 SUBMIT_OPTIONS = ("budget", "max_price", "redo", "workers", "second", "pay", "priority", "id")
 
 
-def _job_file_for_submit(job: StrPath | None, settings: Record, progress: Progress) -> JobFile:
+def _job_file_for_submit(
+    job: StrPath | None, settings: Record, progress: Progress, out: StrPath | None = None
+) -> JobFile:
     if "overwrite" in settings:
         raise error("USAGE", 'unknown keyword "overwrite"; another out= starts a job anew')
     if "sweep" in settings:
@@ -27,7 +29,7 @@ def _job_file_for_submit(job: StrPath | None, settings: Record, progress: Progre
     # worker.
     if isinstance(settings.get("workers"), (list, tuple)):
         settings["workers"] = ",".join(settings["workers"])
-    return JobFile(job, settings, SUBMIT_OPTIONS, progress)
+    return JobFile(job, settings, SUBMIT_OPTIONS, progress, None if out is None else Path(out))
 
 
 def _reward_set(order: JobFile, watch: Progress, reward: _reward.Reward | None) -> None:
@@ -73,7 +75,7 @@ class Broker(Closing):
         same call to continue the job.
         """
         watch = Progress(progress, cancel, on_event, callback)
-        order = _job_file_for_submit(job, settings, watch)
+        order = _job_file_for_submit(job, settings, watch, out)
         _reward_set(order, watch, reward)
         result = order.call_once("broker_submit", self._handle, out=out)
         watch.note_waiting(result)
@@ -122,7 +124,7 @@ class Broker(Closing):
 
         folder = Path(out).expanduser().absolute()
         watch = Progress(progress, cancel, hear)
-        order = _job_file_for_submit(job, settings, watch)
+        order = _job_file_for_submit(job, settings, watch, folder)
         _reward_set(order, watch, reward)
         axes = _sweep.axes(sweep)
         try:

@@ -89,7 +89,7 @@ def sweep(
     grid = axes(sweep)
     batch = _batch.Batch(settings, cancel)
     watch = Progress(progress, batch.cancel, on_event)
-    job_file = JobFile(job, {**settings, "tools": tools}, TRAIN_OPTIONS, watch)
+    job_file = JobFile(job, {**settings, "tools": tools}, TRAIN_OPTIONS, watch, folder)
     if reward is not None and not job_file.rewarded:
         raise error("USAGE", 'reward= needs objective="grpo"')
     watch.scorer = None if reward is None else _reward.Scorer(reward, "the same call")

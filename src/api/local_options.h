@@ -48,8 +48,8 @@
     {"--precision", "P", "with --prompts: f32, bf16 or a profile, as in a job", "f32"},            \
     {"--columns", "JSON", "with --prompts: fields and their columns, as in a job", NULL},          \
     {"--job-version", "N",                                                                         \
-     "with --prompts: read them as this version of a job does; by default 3 for a result of "      \
-     "version 3, and otherwise 1",                                                                 \
+     "with --prompts: read them as this version of a job does; by default the latest, or that "    \
+     "of a resumed --out",                                                                         \
      NULL},                                                                                        \
     {"--resume", NULL, "continue an interrupted --out", NULL},                                     \
     {"--overwrite", NULL, "replace an earlier --out", NULL}

@@ -76,13 +76,14 @@ json_t *gm_json_answer(const struct gm_answer_origin *origin, const struct gm_an
     const uint64_t index = answer->number / origin->answers;
     const struct gm_decode_request request = gm_prompts_request(origin->prompts, index, 0, 0, 1);
     return json_pack(
-        "{s:I, s:I, s:O, s:o, s:s, s:o, s:o, s:o, s:o, s:I}", "index", (json_int_t)index, "answer",
-        (json_int_t)(answer->number % origin->answers), "prompt",
+        "{s:I, s:I, s:O, s:o, s:s, s:o, s:o, s:o, s:o, s:I, s:o*}", "index", (json_int_t)index,
+        "answer", (json_int_t)(answer->number % origin->answers), "prompt",
         json_object_get(json_array_get(origin->prompts->records, index), "prompt"), "completion",
         gm_json_completion(origin->speech, origin->prompts, index, answer), "finish_reason",
         answer->stopped ? "stop" : "length", "prompt_tokens",
         gm_json_tokens(request.tokens, request.count), "tokens",
         gm_json_tokens(answer->tokens, answer->count), "logprobs",
         gm_json_reals(answer->logprobs, answer->count), "temperature",
-        rounded_real_json(origin->temperature), "seed", (json_int_t)origin->seed);
+        rounded_real_json(origin->temperature), "seed", (json_int_t)origin->seed, "job_version",
+        origin->version != 0 ? json_integer((json_int_t)origin->version) : NULL);
 }

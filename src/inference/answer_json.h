@@ -20,6 +20,7 @@ struct gm_answer_origin {
     uint32_t answers;
     float temperature;
     uint64_t seed;
+    uint64_t version; /* The prompts were read as in a job of this version; 0 leaves it out. */
 };
 /* Returns one answer as an output line of batch generation (docs/reference/rollouts.md). */
 json_t *gm_json_answer(const struct gm_answer_origin *origin, const struct gm_answer *answer);

@@ -11,6 +11,7 @@
 #include "inference/calls.h"
 #include "inference/model.h"
 #include "model/job/job_profile.h"
+#include "model/job/job_source.h"
 #include "model/job/job_traits.h"
 #include "train/result/result_job.h"
 #include "train/result/result_prompting.h"
@@ -26,6 +27,7 @@ struct batch {
     struct gm_sampling sampling;
     uint64_t answers;            /* The number of answers to each prompt. */
     uint64_t version;            /* The job file version whose rules for reading prompts apply. */
+    bool omits_version;          /* The resumed file's lines do not state it. */
     json_t *columns, *variables; /* From the options; NULL if they were not given. */
     enum recorded recorded;
     enum gm_profile profile;
@@ -80,11 +82,33 @@ static bool columns_are_valid(json_t *columns)
     return json_object_size(columns) <= COLUMNS_MAX;
 }
 
+/* Takes the version from the answers that are resumed, if there are any. A file that states none
+   goes on without it, so that all of its lines have the same fields. */
+static void resumed_version_adopt(struct batch *run, const char *path)
+{
+    struct gm_json_lines lines = {.file = NULL};
+    const json_t *first;
+    if (gm_json_lines_open(&lines, path, NULL, NULL) == GM_OK &&
+        gm_json_lines_peek(&lines, &first, NULL) == GM_OK && first != NULL) {
+        const uint64_t trained = gm_prompting_job_version(run->name);
+        const json_t *stated = json_object_get(first, "job_version");
+        run->omits_version = stated == NULL;
+        run->version = run->omits_version && gm_job_traits_get(trained)->passes_prompt_rules_on
+                           ? trained
+                           : gm_job_recorded_version(stated);
+    }
+    gm_json_lines_close(&lines);
+}
+
 static enum gm_status rules_read(struct batch *run, struct gm_error *err)
 {
     const struct gm_args *args = &run->call->args;
-    const uint64_t recorded = gm_prompting_job_version(run->name);
-    run->version = gm_job_traits_get(recorded)->passes_prompt_rules_on ? recorded : 1;
+    const char *out = gm_args_value(args, "--out");
+    struct gm_file_info info;
+    run->version = gm_job_version_latest;
+    if (gm_args_has(args, "--resume") && out != NULL && gm_path_info(out, &info, NULL) == GM_OK &&
+        info.kind == GM_KIND_FILE)
+        resumed_version_adopt(run, out);
     if (gm_args_value(args, "--job-version") != NULL)
         GM_TRY(gm_args_u64(args, "--job-version", 1, gm_job_version_latest, &run->version, err));
     GM_TRY(object_read(args, "--chat-template-kwargs", &run->variables, err));
@@ -214,9 +238,10 @@ static json_t *prompt_tokens_of(const struct batch *run, uint64_t number)
 
 static json_t *line_make(const struct batch *run, const struct gm_answer *answer)
 {
-    const struct gm_answer_origin origin = {&run->prompts, &run->model->speech,
-                                            (uint32_t)run->answers, run->sampling.temperature,
-                                            run->sampling.seed};
+    const struct gm_answer_origin origin = {
+        &run->prompts,          &run->model->speech,
+        (uint32_t)run->answers, run->sampling.temperature,
+        run->sampling.seed,     run->omits_version ? 0 : run->version};
     return gm_json_answer(&origin, answer);
 }
 

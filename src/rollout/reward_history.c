@@ -7,20 +7,44 @@
 
 #include "base/mem.h"
 #include "base/os/path.h"
+#include "model/job/job_source.h"
 #include "text/unicode.h"
 
-bool gm_reward_file_is_old_format(const char *path)
+/* Returns the file's first answer, or NULL. */
+static json_t *first_line_read(const char *path)
 {
     struct gm_file *file;
     if (path == NULL || !gm_path_is_file(path) || /* A pipe cannot be read twice. */
         gm_file_open(path, GM_FILE_READ | GM_FILE_STDIO, &file, NULL) != GM_OK)
-        return false;
+        return NULL;
     json_t *line = json_loadf(gm_file_stdio(file), JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, NULL);
     gm_file_close(&file);
-    const bool uncorrected =
-        json_object_get(line, "tokens") != NULL && json_object_get(line, "version") == NULL;
+    if (json_object_get(line, "tokens") != NULL)
+        return line;
     json_decref(line);
-    return uncorrected;
+    return NULL;
+}
+
+bool gm_reward_file_lacks(const char *path, const char *field)
+{
+    json_t *line = first_line_read(path);
+    const bool lacks = line != NULL && json_object_get(line, field) == NULL;
+    json_decref(line);
+    return lacks;
+}
+
+bool gm_reward_file_is_old_format(const char *path)
+{
+    return gm_reward_file_lacks(path, "version");
+}
+
+uint64_t gm_reward_file_job_version(const char *path)
+{
+    json_t *line = first_line_read(path);
+    const uint64_t version =
+        line != NULL ? gm_job_recorded_version(json_object_get(line, "job_version")) : 0;
+    json_decref(line);
+    return version;
 }
 
 float gm_mean_value(struct gm_mean mean)

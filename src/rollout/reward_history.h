@@ -23,6 +23,10 @@ enum {
 /* Returns whether the first line of this rollouts.jsonl has no "version", as in earlier
    releases. */
 bool gm_reward_file_is_old_format(const char *path);
+/* Returns whether this rollouts.jsonl has answers, and the first lacks the field. */
+bool gm_reward_file_lacks(const char *path, const char *field);
+/* Returns the version of the job that wrote this rollouts.jsonl, or 0 if it has no answers. */
+uint64_t gm_reward_file_job_version(const char *path);
 
 struct gm_mean {
     double sum;

@@ -9,6 +9,8 @@
 #include "buyer/job_json.h"
 #include "call/record.h"
 #include "client/jobs.h"
+#include "model/job/job_source.h"
+#include "model/job/job_traits.h"
 
 enum { RECORD_VERSION = 1 };
 
@@ -142,18 +144,26 @@ static enum gm_status recorded_jobs_restore(const char *folder, json_t *recorded
     return GM_OK;
 }
 
+/* Sets *out to NULL if the file is not JSON, and `why` then has the reason. */
+static enum gm_status record_parse(const char *path, json_t **out, json_error_t *why,
+                                   struct gm_error *err)
+{
+    struct gm_file *file;
+    GM_TRY(gm_file_open(path, GM_FILE_READ | GM_FILE_STDIO, &file, err));
+    *out = json_loadf(gm_file_stdio(file), 0, why);
+    gm_file_close(&file);
+    return GM_OK;
+}
+
 static enum gm_status record_file_load(const char *folder, const char *path, json_t *jobs,
                                        struct gm_error *err)
 {
     json_error_t why;
-    json_t *recorded = NULL;
+    json_t *record, *recorded = NULL;
     int version = 0;
     if (!gm_path_exists(path))
         return GM_OK;
-    struct gm_file *file;
-    GM_TRY(gm_file_open(path, GM_FILE_READ | GM_FILE_STDIO, &file, err));
-    json_t *record = json_loadf(gm_file_stdio(file), 0, &why);
-    gm_file_close(&file);
+    GM_TRY(record_parse(path, &record, &why, err));
     (void)json_unpack(record, "{s:i, s:o}", "version", &version, "jobs", &recorded);
     enum gm_status status;
     if (version > RECORD_VERSION)
@@ -177,9 +187,24 @@ enum gm_status gm_sweep_record_read(const char *folder, json_t *jobs, struct gm_
     return status;
 }
 
+uint64_t gm_sweep_default_version(const char *folder)
+{
+    json_error_t why;
+    json_t *record = NULL;
+    char *path = folder != NULL && folder[0] != '\0' ? gm_path_join(folder, record_name) : NULL;
+    const uint64_t version =
+        path != NULL && record_parse(path, &record, &why, NULL) == GM_OK
+            ? gm_job_recorded_version(json_object_get(record, "default_job_version"))
+            : gm_job_version_latest;
+    json_decref(record);
+    gm_mem_free(path);
+    return version;
+}
+
 enum gm_status gm_sweep_record_write(const char *folder, json_t *jobs, struct gm_error *err)
 {
-    json_t *record = json_pack("{s:i, s:O}", "version", RECORD_VERSION, "jobs", jobs);
+    json_t *record = json_pack("{s:i, s:I, s:O}", "version", RECORD_VERSION, "default_job_version",
+                               (json_int_t)gm_sweep_default_version(folder), "jobs", jobs);
     char *text = json_dumps(record, JSON_COMPACT), *path = gm_path_join(folder, record_name);
     const enum gm_status status =
         text != NULL && path != NULL

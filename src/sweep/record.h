@@ -33,6 +33,9 @@ enum gm_status gm_sweep_outcome(json_t *jobs, struct gm_error *err) GM_MUST_USE;
    subfolder or is being trained there. Returns GM_EXISTS if such a job belongs to another grid. */
 enum gm_status gm_sweep_record_read(const char *folder, json_t *jobs,
                                     struct gm_error *err) GM_MUST_USE;
+/* Returns the version of those jobs of the sweep that name none. The first record fixes it, also
+   for jobs that begin later, so that all can be compared. `folder` may be NULL. */
+uint64_t gm_sweep_default_version(const char *folder);
 enum gm_status gm_sweep_record_write(const char *folder, json_t *jobs,
                                      struct gm_error *err) GM_MUST_USE;
 

@@ -215,7 +215,8 @@ class Jobs:
         if name not in self._models:
             raise invalid("model", f"its base {name} is no longer allowed")
         self._refuse_if_replacing(earlier.id)
-        origin = {"name": name, "parent": earlier.row().public, "version": settings.get("version")}
+        version = settings.get("version", self._version)
+        origin = {"name": name, "parent": earlier.row().public, "version": version}
         if "adapter" not in settings:
             return {"base": str(folder), **origin}
         return {**settings["model"], "adapter": str(folder), **origin}

@@ -6,6 +6,7 @@ import json
 import math
 import re
 import shutil
+import threading
 import time
 from pathlib import Path
 
@@ -227,3 +228,11 @@ class Journal:
 
     def settings(self) -> Record:
         return dict(json.loads(self.job_file.read_bytes()))
+
+    def control(self, stop: threading.Event) -> Record:
+        """Returns the keywords of every call that is given the job file.
+
+        Earlier releases stored a job of version 1 without that number.
+        """
+        version = None if "version" in self.settings() else 1
+        return {"progress": False, "cancel": stop, "on_event": self.hear, "version": version}

@@ -11,6 +11,8 @@ from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
+from .._job import LATEST_VERSION
+
 _HUB_NAME = re.compile(r"\w[\w.-]*/\w[\w.-]*(@[\w./-]+)?")
 
 
@@ -33,7 +35,7 @@ class Options:
     device: dict[str, Any]
     adapter: str  # how chat loads an adapter: "auto", "merged" or "unmerged"
     # The job file version for jobs that start from a base model and do not request one.
-    job_version: int | None
+    job_version: int
 
 
 def is_loopback(host: str) -> bool:
@@ -84,8 +86,9 @@ def _parser() -> argparse.ArgumentParser:
     add(
         "--job-version",
         type=int,
-        choices=(1, 2, 3),
-        help="the version of the job file where a request names none; default 1, and 3 is fastest",
+        choices=range(1, LATEST_VERSION + 1),
+        default=LATEST_VERSION,
+        help="the version of the job file where a request names none; default %(default)s",
     )
     add(
         "--broker",

@@ -65,9 +65,7 @@ def _dry_run_and_record(
         return
     try:
         with reading.take(journal, stop):
-            plan = gradmill.dry_run(
-                journal.job_file, progress=False, cancel=stop, on_event=journal.hear, **device
-            )
+            plan = gradmill.dry_run(journal.job_file, **journal.control(stop), **device)
     except gradmill.Error as failure:
         if failure.result.get("fits") is not False:
             raise
@@ -95,7 +93,7 @@ class Local:
         # refuse the folder.
         for weights in journal.out.glob("*.safetensors*"):
             weights.unlink()
-        control: Record = {"progress": False, "cancel": stop, "on_event": journal.hear}
+        control = journal.control(stop)
         resume = (journal.out / "log.jsonl").exists()
         return gradmill.train(
             journal.job_file, out=journal.out, resume=resume, **control, **self._device
@@ -224,7 +222,7 @@ class Market:
         return None
 
     def _submit(self, journal: Journal, stop: threading.Event) -> gradmill.Job:
-        control: Record = {"progress": False, "cancel": stop, "on_event": journal.hear}
+        control = journal.control(stop)
         with self._submitting.take(journal, stop):
             private = journal.row().private
             if "budget" not in private:

@@ -90,6 +90,7 @@ static const char config_text[] = "{\n"
 
 static const char job_format[] =
     "{\n"
+    "  \"version\": 1,\n"
     "  \"name\": \"licences\",\n"
     "  \"model\":  { \"config\": \"config.json\", \"init_seed\": %llu },\n"
     "  \"data\":   { \"kind\": \"bytes\", \"path\": \"%s/*\", \"validation\": 0.05 },\n"

@@ -123,7 +123,8 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     job->train.update.optimizer =
         (struct gm_optimizer_config){.beta1 = 0.9, .beta2 = 0.999, .eps = 1e-8};
     job->verify = (struct gm_job_verify){.replay = 0.05, .replicate = 0.01};
-    struct parts parts = {.version = 1, .given = {GM_JOB_PRECISION_ABSENT, GM_PROFILE_EXACT, NULL}};
+    struct parts parts = {.given = {GM_JOB_PRECISION_ABSENT, GM_PROFILE_EXACT, NULL}};
+    GM_TRY(gm_job_version_add(&job->source, job->doc, err));
     GM_TRY(gm_job_precision_check(job->doc, err));
     GM_TRY(gm_job_hints_check(job->doc, err));
     if (json_is_object(json_object_get(job->doc->root, "profile")))

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "model/job/job_paths.h"
+#include "model/job/job_traits.h"
 
 static bool is_key(const char *setting, const char *key)
 {
@@ -83,4 +84,46 @@ enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_
         *out = NULL;
     }
     return status;
+}
+
+/* ---- the version ---- */
+
+bool gm_job_source_lacks_version(const struct gm_job_source *source)
+{
+    struct gm_json *doc;
+    if (gm_job_source_load(source, &doc, NULL) != GM_OK)
+        return false;
+    const bool lacks = json_object_get(doc->root, "version") == NULL;
+    gm_json_free(doc);
+    return lacks;
+}
+
+enum gm_status gm_job_version_add(const struct gm_job_source *source, struct gm_json *doc,
+                                  struct gm_error *err)
+{
+    if (json_object_get(doc->root, "version") != NULL)
+        return GM_OK;
+    const uint64_t version =
+        source->default_version != 0 ? source->default_version : gm_job_version_latest;
+    json_t *root = json_pack("{s:I}", "version", (json_int_t)version);
+    if (json_object_update(root, doc->root) != 0) {
+        json_decref(root);
+        return gm_error_no_memory(err);
+    }
+    json_decref(doc->root);
+    doc->root = root;
+    return GM_OK;
+}
+
+uint64_t gm_job_recorded_version(const json_t *stated)
+{
+    const json_int_t version = json_integer_value(stated);
+    return version > 0 ? (uint64_t)version : 1;
+}
+
+void gm_job_recorded_version_add(json_t *recorded)
+{
+    if (json_is_object(recorded) && json_object_get(recorded, "version") == NULL)
+        (void)json_object_set_new(recorded, "version",
+                                  json_integer((json_int_t)gm_job_recorded_version(NULL)));
 }

@@ -14,6 +14,9 @@ struct gm_job_source {
     /* Each override has the form "train.epochs=2". A value that is not JSON is a string, and null
        removes a field. */
     const char *settings[GM_JOB_SETTINGS_MAX];
+    /* The job has this version if it names none. A command that goes on with a run sets it to that
+       run's version, and 0 stands for the latest. */
+    uint64_t default_version;
     /* The job resumes a run that an earlier release began, so its data is read as it was then,
        without the "Corrected results" of docs/reference/upgrading.md. */
     bool as_released;
@@ -34,5 +37,16 @@ struct gm_job_source {
 /* Reads the file and applies the settings in order. Returns GM_USAGE for a malformed setting. */
 enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_json **out,
                                   struct gm_error *err) GM_MUST_USE;
+/* Returns whether the job's version is a default, since neither the file nor a setting names it. */
+bool gm_job_source_lacks_version(const struct gm_job_source *source);
+/* Makes the source's default version the first field of a loaded job that names none, so that all
+   records of the job state their version. */
+enum gm_status gm_job_version_add(const struct gm_job_source *source, struct gm_json *doc,
+                                  struct gm_error *err) GM_MUST_USE;
+/* Returns the job version that a run's record means by this untrusted value. `stated` is NULL if
+   the record has none, which is how earlier releases recorded version 1. */
+uint64_t gm_job_recorded_version(const json_t *stated);
+/* Adds that version to a recorded job, so that it can be compared with a new one. */
+void gm_job_recorded_version_add(json_t *recorded);
 
 #endif

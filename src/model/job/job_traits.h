@@ -1,4 +1,4 @@
-/* The "version" of a job file selects a set of rules, so that old files keep their hashes. This
+/* The "version" of a job file selects a set of rules, so that a job keeps its hash. This
    module names those rules. Other code asks for a trait and never compares the number, so a new
    version is a new row of the table in job_traits.c. */
 #ifndef GM_MODEL_JOB_TRAITS_H
@@ -45,14 +45,14 @@ struct gm_job_traits {
     /* The trained model's record says how the job prompted it, and its chat template includes the
        job's defaults. */
     bool records_prompting;
-    /* By default, `generate` reads prompts for the trained model by the rules of its job's version,
-       instead of those of version 1. */
+    /* In a file of the trained model's answers that states no version, the prompts were read by the
+       rules of its job's version, instead of those of version 1. */
     bool passes_prompt_rules_on;
     /* By default, `generate` keeps the resulting adapter beside its base instead of merging it. */
     bool keeps_adapter_unmerged;
 };
 
-/* This is the highest version that a job file may name. */
+/* This is the highest version that a job file may name, and the version of one that names none. */
 extern const uint64_t gm_job_version_latest;
 
 /* Returns the traits of a version, as a static object. A trained model's record may hold any

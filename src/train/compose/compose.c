@@ -12,6 +12,7 @@
 #include "model/description.h"
 #include "model/families/exported.h"
 #include "model/job/job_base.h"
+#include "rollout/reward_history.h"
 #include "train/compose/compose_batches.h"
 #include "train/compose/compose_classes.h"
 #include "train/compose/compose_data.h"
@@ -350,11 +351,27 @@ static void changes_apply(struct gm_job *job, const struct gm_compose_changes *c
     job->model.quantize = changes->quantize != NULL ? changes->quantize : job->model.quantize;
 }
 
+/* Opens the job. One that repeats a GRPO record has that record's version by default. */
+static enum gm_status job_open(struct gm_job_source source, struct gm_job **out,
+                               struct gm_error *err)
+{
+    GM_TRY(gm_job_open(&source, out, err));
+    if ((*out)->grpo.record == NULL || source.default_version != 0)
+        return GM_OK;
+    char *record = gm_job_path(*out, (*out)->grpo.record);
+    source.default_version = gm_reward_file_job_version(record);
+    gm_mem_free(record);
+    if (source.default_version == 0 || source.default_version == (*out)->version)
+        return GM_OK;
+    gm_job_free(*out);
+    return gm_job_open(&source, out, err);
+}
+
 static enum gm_status compose(const struct gm_job_source *source, enum gm_compose_aim aim,
                               const struct gm_compose_changes *changes, struct gm_composed *out,
                               struct gm_error *err)
 {
-    GM_TRY(gm_job_open(source, &out->job, err));
+    GM_TRY(job_open(*source, &out->job, err));
     if (out->job->grpo.only_answers && !source->feeds)
         return gm_json_fail(
             out->job->doc, "objective", GM_UNSUPPORTED, err,

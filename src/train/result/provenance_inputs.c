@@ -180,14 +180,15 @@ enum gm_status gm_origin_record_make(const struct gm_job *job, const atomic_bool
     source.text = job->doc->text;
     GM_TRY(gm_job_source_load(&source, &written, err));
     (void)json_object_del(written->root, "$schema");
+    const bool is_whole = gm_job_version_add(&source, written, NULL) == GM_OK &&
+                          (job->objective != GM_OBJECTIVE_GRPO || rewards_file_set(written->root));
     json_t *origin = json_pack("{s:O, s:[], s:b, s:s*}", "job", written->root, "inputs",
                                "as_released", source.as_released, "commit",
                                job->base_pulled ? gm_path_last_part(job->base) : NULL);
-    const enum gm_status status =
-        origin == NULL || (job->objective == GM_OBJECTIVE_GRPO && !rewards_file_set(written->root))
-            ? gm_error_no_memory(err)
-            : job_input_files_add(json_object_get(origin, "inputs"), job, written->root, cancelled,
-                                  err);
+    const enum gm_status status = origin == NULL || !is_whole
+                                      ? gm_error_no_memory(err)
+                                      : job_input_files_add(json_object_get(origin, "inputs"), job,
+                                                            written->root, cancelled, err);
     *out = status == GM_OK ? json_incref(origin) : NULL;
     json_decref(origin);
     gm_json_free(written);

@@ -85,6 +85,7 @@ void gm_result_job_read(const char *folder, struct gm_result_job *out)
                 "%s has no job in a %s, so the settings of its training are taken from its model "
                 "card",
                 folder, gm_provenance_file);
+    gm_job_recorded_version_add(out->job);
     if (out->source == GM_RESULT_UNKNOWN) {
         json_decref(out->job);
         out->job = json_object();

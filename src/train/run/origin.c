@@ -162,11 +162,10 @@ static enum gm_status source_recipe_check(struct gm_call *call, const struct gm_
     return status;
 }
 
-enum gm_status gm_origin_match(struct gm_call *call, const struct gm_hash *recipe, json_t **origin,
-                               struct gm_error *err)
+static enum gm_status source_match(struct gm_call *call, struct gm_job_source source,
+                                   const struct gm_hash *recipe, json_t **origin,
+                                   struct gm_error *err)
 {
-    struct gm_job_source source = gm_args_job(&call->args, gm_args_value(&call->args, "--job"));
-    source.has_rewards = source.feeds = true;
     bool fed = false;
     const enum gm_status status = source_recipe_check(call, &source, recipe, origin, &fed, err);
     /* If the recipe differs, retry the way earlier releases read the files. For a GRPO or
@@ -179,4 +178,17 @@ enum gm_status gm_origin_match(struct gm_call *call, const struct gm_hash *recip
                 "this is the job as an earlier release read its files, without the "
                 "changelog's corrections");
     return GM_OK;
+}
+
+enum gm_status gm_origin_match(struct gm_call *call, const struct gm_hash *recipe, json_t **origin,
+                               struct gm_error *err)
+{
+    struct gm_job_source source = gm_args_job(&call->args, gm_args_value(&call->args, "--job"));
+    source.has_rewards = source.feeds = true;
+    const enum gm_status status = source_match(call, source, recipe, origin, err);
+    if (status == GM_OK || status == GM_CANCELLED || !gm_job_source_lacks_version(&source))
+        return status;
+    /* A broker keeps no job file, so only the recipe can show which version the job had. */
+    source.default_version = gm_job_recorded_version(NULL);
+    return source_match(call, source, recipe, origin, NULL) == GM_OK ? GM_OK : status;
 }

@@ -8,6 +8,7 @@
 #include "job/diloco.h"
 #include "model/pretrained.h"
 #include "train/result/result_files.h"
+#include "train/result/result_job.h"
 #include "train/run/finished.h"
 #include "train/run/rewards.h"
 #include "train/run/states.h"
@@ -35,11 +36,32 @@ enum gm_status gm_resume_folder_open(struct gm_args *args, const char *out, bool
                : GM_OK;
 }
 
+uint64_t gm_resume_version_find(const char *out)
+{
+    struct gm_result_job result;
+    struct gm_json *run = gm_json_find(out, "state/run.json");
+    uint64_t version;
+    if (gm_finished_run_exists(out)) {
+        gm_result_job_read(out, &result);
+        version = gm_job_recorded_version(json_object_get(result.job, "version"));
+        gm_result_job_fini(&result);
+    } else if (run != NULL || gm_pretrained_has(out, "state/checkpoint.cbor")) {
+        const json_t *job = run != NULL ? json_object_get(run->root, "job") : NULL;
+        version = gm_job_recorded_version(json_object_get(job, "version"));
+    } else {
+        version = gm_reward_folder_job_version(out);
+    }
+    gm_json_free(run);
+    return version;
+}
+
 struct gm_job_source gm_resume_job_source_adjust(const struct gm_args *args,
                                                  const struct gm_outdir *dir,
                                                  struct gm_job_source source)
 {
     const bool resumes = gm_args_has(args, "--resume");
+    const uint64_t begun = resumes ? gm_resume_version_find(dir->path) : 0;
+    source.default_version = begun != 0 ? begun : source.default_version;
     source.as_released =
         resumes && gm_path_exists(dir->checkpoint) && !gm_pretrained_has(dir->state, run_file);
     source.uncorrected_prompts = resumes && gm_reward_folder_is_uncorrected(dir->path);
@@ -119,6 +141,7 @@ static enum gm_status failure_explain(const struct gm_outdir *dir, const struct 
     static const char same[] = "no field differs, so its data or its weights have changed";
     struct gm_buf changes;
     gm_buf_init(&changes, SIZE_MAX);
+    gm_job_recorded_version_add(json_object_get(run->root, "job"));
     changes_list("", json_object_get(run->root, "job"), job->doc->root, &changes);
     if (changes.size_bytes == 0 && err->status == GM_STALE)
         gm_buf_append(&changes, same, strlen(same));

@@ -98,6 +98,9 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
     GM_TRY(gm_reward_weights_check(call, composed->job, err));
     if (record != NULL)
         GM_TRY(gm_json_lines_open(&source->given, source->paths[GIVEN], NULL, err));
+    source->omits_job_version =
+        gm_reward_file_lacks(source->paths[GIVEN], "job_version") ||
+        (run_keeps_record(source) && gm_reward_file_lacks(source->paths[OWN], "job_version"));
     if (gm_path_size_bytes(source->paths[OWN]) == 0)
         return GM_OK;
     if (record != NULL && gm_path_is_same(source->paths[GIVEN], source->paths[OWN]))
@@ -160,6 +163,14 @@ bool gm_reward_folder_is_uncorrected(const char *folder)
     return uncorrected;
 }
 
+uint64_t gm_reward_folder_job_version(const char *folder)
+{
+    char *path = gm_path_join(folder, record_name);
+    const uint64_t version = gm_reward_file_job_version(path);
+    gm_mem_free(path);
+    return version;
+}
+
 /* Makes an answer's line for rollouts.jsonl. `episodes` is NULL for a job without tools. */
 static json_t *line_make(const struct gm_reward_source *source, struct gm_rollout_batch batch,
                          const struct gm_rollout *rollout, struct gm_episodes *episodes)
@@ -169,10 +180,13 @@ static json_t *line_make(const struct gm_reward_source *source, struct gm_rollou
     const bool held = batch.validation > 0;
     const bool versioned = prompts->read.rules != GM_PROMPTS_UNCORRECTED;
     json_t *line = json_pack(
-        "{s:I, s:o*, s:o*, s:I, s:o, s:s, s:o}", "step", (json_int_t)gm_rollout_batch_step(batch),
-        "validation", held ? json_integer(batch.validation) : NULL, "version",
-        versioned ? json_integer(GM_RECORD_VERSION) : NULL, "index",
-        (json_int_t)(rollout->index - (held ? prompts->validation_first : 0)), "completion",
+        "{s:I, s:o*, s:o*, s:o*, s:I, s:o, s:s, s:o}", "step",
+        (json_int_t)gm_rollout_batch_step(batch), "validation",
+        held ? json_integer(batch.validation) : NULL, "version",
+        versioned ? json_integer(GM_RECORD_VERSION) : NULL, "job_version",
+        source->omits_job_version ? NULL : json_integer((json_int_t)source->composed->job->version),
+        "index", (json_int_t)(rollout->index - (held ? prompts->validation_first : 0)),
+        "completion",
         episodes != NULL
             ? json_null()
             : gm_json_completion(&prompts->speech, &prompts->read, rollout->index, answer),

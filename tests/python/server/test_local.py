@@ -2,12 +2,13 @@ import concurrent.futures
 import http.client
 import http.server
 import json
+import shutil
 import subprocess
 import threading
 import urllib.parse
 
 import pytest
-from conftest import CHATS, PAIRS, PUBLISHED, SMALL, Server, refused, said, until
+from conftest import CHATS, PAIRS, PUBLISHED, SMALL, Server, lines, refused, said, until
 
 QUESTION = [said("user", "3?")]
 ENDLESS = 1_000_000
@@ -298,8 +299,43 @@ def test_the_version_is_the_operators_or_that_of_a_continued_model(tmp_path):
         settings = json.loads((tmp_path / "jobs" / job.id / "job.json").read_text())
         return settings["version"], job.fine_tuned_model
 
-    with Server(tmp_path, "--job-version", "3") as own:
-        assert trained()[0] == 3
+    with Server(tmp_path, "--job-version", "1") as own:
+        assert trained()[0] == 1
         version, model = trained(version=2)
         assert version == trained(model)[0] == 2
         assert trained(model, version=3)[0] == 3
+
+
+def test_long_answers_are_kept_whole(tmp_path, base):
+    long = shutil.copytree(base, tmp_path / "long")
+    config = json.loads((long / "config.json").read_text()) | {"max_position_embeddings": 4096}
+    (long / "config.json").write_text(json.dumps(config))
+    answer = said("assistant", "9 8 " * 300)
+    chats = lines({"messages": [said("user", f"{n}?"), answer]} for n in range(20))
+    with Server(tmp_path / "server", "--model", f"long={long}") as own:
+        for version, is_cut in (({"version": 1}, True), ({}, False)):
+            fields = {"model": "long", "hyperparameters": {"batch_size": 1}}
+            extra_body = {"gradmill": {"steps": 1, **version}}
+            job = own.wait(own.create(own.upload(chats), **fields, extra_body=extra_body))
+            assert job.status == "succeeded", job.error
+            events = own.jobs.list_events(job.id, limit=100)
+            assert any(" cut" in event.message for event in events) == is_cut
+
+
+def test_a_stored_job_without_a_version_has_version_1(tmp_path, trained):
+    with Server(tmp_path / "server") as own:
+        job = own.wait(own.create())
+        own.kill()
+        own.rewind(job, "running")
+        folder = own.folder / "jobs" / job.id
+        settings = json.loads((folder / "job.json").read_text())
+        assert settings.pop("version") == 3
+        (folder / "job.json").write_text(json.dumps(settings))
+        latest = (folder / "model/adapter_model.safetensors").read_bytes()
+        shutil.rmtree(folder / "model")
+        own.start()
+        done = own.wait(job)
+        weights = (folder / "model/adapter_model.safetensors").read_bytes()
+        assert weights == trained("version=1") != latest
+        child = own.wait(own.create(model=done.fine_tuned_model, steps=1, hyperparameters={}))
+        assert json.loads((own.folder / "jobs" / child.id / "job.json").read_text())["version"] == 3
