@@ -318,9 +318,12 @@ static json_t *answer_json_make(const struct gm_composed *composed,
                                 float *logprobs)
 {
     const struct gm_job *job = composed->job;
-    const struct gm_answer_origin origin = {&composed->prompts->read, &composed->prompts->speech,
+    const struct gm_answer_origin origin = {&composed->prompts->read,
+                                            &composed->prompts->speech,
                                             (uint32_t)job->grpo.answers,
-                                            (float)job->grpo.temperature, job->train.seed};
+                                            (float)job->grpo.temperature,
+                                            job->train.seed,
+                                            job->version};
     struct gm_answer answer = rollout->answer;
     for (uint32_t t = 0; t < rollout->prompt_count - 1 + answer.count; t++)
         logprobs[t] = 0.0F - losses[t];

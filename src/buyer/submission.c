@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "model/pretrained.h"
 #include "train/result/model_card.h"
 #include "train/result/result_files.h"
 #include "train/run/origin.h"
@@ -36,7 +37,8 @@ static enum gm_status submission_write(const struct gm_submission *submission, s
 }
 
 /* Saves the job file with the --set options applied. The broker gets only the compiled recipe, so
-   these settings would otherwise be lost. */
+   these settings would otherwise be lost. It comes before submission.txt, since a repeated submit
+   takes the job's version from it. */
 static enum gm_status settings_write(const struct gm_submission *submission, struct gm_error *err)
 {
     if (submission->composed->job == NULL)
@@ -48,13 +50,20 @@ static enum gm_status settings_write(const struct gm_submission *submission, str
     return status;
 }
 
-/* Removes submission.txt after a refusal, so that a corrected job can use the same folder. */
-static void submission_remove(const struct gm_submission *submission)
+static void file_remove(const struct gm_submission *submission, const char *name)
 {
-    char *path = gm_path_join(submission->folder, submission_name);
+    char *path = gm_path_join(submission->folder, name);
     if (path != NULL)
         gm_path_discard(path);
     gm_mem_free(path);
+}
+
+/* Removes the submission after a refusal, so that a corrected job can use the same folder. */
+static void submission_remove(const struct gm_submission *submission)
+{
+    file_remove(submission, submission_name);
+    if (submission->composed->job != NULL)
+        file_remove(submission, settings_name);
 }
 
 static bool submission_parse(struct gm_submission *submission, struct gm_bytes bytes)
@@ -118,6 +127,17 @@ bool gm_submission_matches_job(const char *folder, const struct gm_hash *recipe,
     return is_of;
 }
 
+uint64_t gm_submission_version_find(const char *folder)
+{
+    if (folder == NULL || !gm_pretrained_has(folder, submission_name))
+        return 0;
+    struct gm_json *settings = gm_json_find(folder, settings_name);
+    const uint64_t version = gm_job_recorded_version(
+        settings != NULL ? json_object_get(settings->root, "version") : NULL);
+    gm_json_free(settings);
+    return version;
+}
+
 static bool job_runs(const struct gm_submission *submission)
 {
     struct gm_job_view view;
@@ -141,6 +161,7 @@ enum gm_status gm_submission_open(struct gm_submission *submission, const char *
         (void)snprintf(submission->id, sizeof submission->id, "%s", given_id);
         memset(submission->job, 0, GM_ID_BYTES);
     }
+    GM_TRY(settings_write(submission, err));
     return submission_write(submission, err);
 }
 
@@ -162,7 +183,7 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
         gm_origin_save(submission->buyer->call, submission->composed, submission->folder,
                        submission->buyer->is_private);
         gm_origin_broker_record(&submission->composed->recipe_name, sent->id, &market->broker);
-        return settings_write(submission, err);
+        return GM_OK;
     }
     if (submission->is_new && status != GM_CANCELLED && err->reason != GM_REASON_OUTCOME_UNKNOWN)
         submission_remove(submission);

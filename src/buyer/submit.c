@@ -131,6 +131,27 @@ static enum gm_status source_send(struct submission *s, struct gm_job_source *so
     return gm_market_compose(market, source, false, composed_job_send, s, err);
 }
 
+/* Sends the job. A broker refuses a repeated --id with another recipe, and the first submit may
+   have left no record of its version, so the job is then offered with the version of such a run. */
+static enum gm_status job_file_send(struct submission *s, struct gm_job_source *source,
+                                    struct gm_error *err)
+{
+    const enum gm_status status = source_send(s, source, err);
+    if (status != GM_EXISTS || s->budget->id == NULL || source->default_version != 0 ||
+        !gm_job_source_lacks_version(source))
+        return status;
+    struct gm_job_source unrecorded = *source;
+    struct gm_error why;
+    unrecorded.default_version = gm_job_recorded_version(NULL);
+    const enum gm_status again = source_send(s, &unrecorded, &why);
+    if (again == GM_EXISTS || again == GM_INVALID || again == GM_UNSUPPORTED || again == GM_LIMIT)
+        return status;
+    *source = unrecorded;
+    if (again != GM_OK)
+        *err = why;
+    return again;
+}
+
 enum gm_status gm_buyer_job_submit(struct gm_buyer *buyer, struct gm_error *err)
 {
     const struct gm_args *args = &buyer->call->args;
@@ -141,6 +162,7 @@ enum gm_status gm_buyer_job_submit(struct gm_buyer *buyer, struct gm_error *err)
     struct gm_market_sent sent = {.needs_credits = false};
     struct submission submission = {buyer, &limits.budget, &sent, false, false};
     source.has_rewards = source.feeds = true;
+    source.default_version = gm_submission_version_find(gm_args_value(args, "--out"));
     source.uncorrected_prompts = gm_reward_folder_is_uncorrected(gm_args_value(args, "--out"));
     if ((state != NULL) == (buyer->operand != NULL))
         return gm_error_set(err, GM_USAGE, "give either a job file or --state DIR");
@@ -159,7 +181,7 @@ enum gm_status gm_buyer_job_submit(struct gm_buyer *buyer, struct gm_error *err)
     uint32_t retries = 0;
     do /* A retry reaches the same job, through submission.txt in the --out folder. */
         status = state != NULL ? gm_market_give(state, job_send, &submission, err)
-                               : source_send(&submission, &source, err);
+                               : job_file_send(&submission, &source, err);
     while (gm_args_has(args, "--out") &&
            gm_market_redo_await(&buyer->market, status, &retries, err));
     if (status == GM_REFUSED && sent.needs_credits)

@@ -8,6 +8,7 @@
 #include "base/os/machine.h"
 #include "base/scratch.h"
 #include "base/text.h"
+#include "buyer/submission.h"
 #include "model/config_file.h"
 #include "model/job/job_base.h"
 #include "rules/fit.h"
@@ -257,8 +258,12 @@ enum gm_status gm_run_needs_find(struct gm_call *call, const char *job_path,
     struct gm_job_source shared = gm_args_job(&call->args, job_path);
     json_t *jobs;
     shared.has_rewards = shared.feeds = shared.lengths_only = true;
+    const char *folder = gm_args_given(&call->args, "--out");
+    const bool is_sweep = gm_args_has(&call->args, "--sweep");
+    shared.default_version =
+        is_sweep ? gm_sweep_default_version(folder) : gm_submission_version_find(folder);
     out->count = 1;
-    if (!gm_args_has(&call->args, "--sweep"))
+    if (!is_sweep)
         return job_measure(call, &shared, &out->jobs[0], err);
     GM_TRY(gm_sweep_grid_read(&call->args, &jobs, err));
     const enum gm_status status = grid_measure(call, &shared, jobs, out, err);

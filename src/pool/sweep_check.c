@@ -24,12 +24,13 @@ static bool submitted_inputs_differ(struct gm_call *call, const struct gm_job_so
     json_t *then = NULL, *now = NULL;
     struct gm_job *job = NULL;
     struct gm_error ignored;
-    const bool differs =
-        gm_provenance_load(folder, "submitted-inputs.json", &then, &ignored) == GM_OK &&
-        gm_job_open(source, &job, &ignored) == GM_OK &&
-        (job->model.base == NULL || gm_job_base_find(job, &ignored) == GM_OK) &&
-        gm_origin_record_make(job, call->cancelled, &now, &ignored) == GM_OK &&
-        !(fields_equal(then, now, "job") && fields_equal(then, now, "inputs"));
+    if (gm_provenance_load(folder, "submitted-inputs.json", &then, &ignored) != GM_OK)
+        return false;
+    gm_job_recorded_version_add(json_object_get(then, "job"));
+    const bool differs = gm_job_open(source, &job, &ignored) == GM_OK &&
+                         (job->model.base == NULL || gm_job_base_find(job, &ignored) == GM_OK) &&
+                         gm_origin_record_make(job, call->cancelled, &now, &ignored) == GM_OK &&
+                         !(fields_equal(then, now, "job") && fields_equal(then, now, "inputs"));
     gm_job_free(job);
     json_decref(then);
     json_decref(now);
@@ -60,6 +61,7 @@ enum gm_status gm_pool_sweep_check(struct gm_call *call, const char *job_path, c
 {
     struct gm_job_source shared = gm_args_job(&call->args, job_path);
     json_t *jobs;
+    shared.default_version = gm_sweep_default_version(out);
     shared.has_rewards = shared.feeds = true;
     GM_TRY(gm_sweep_grid_read(&call->args, &jobs, err));
     enum gm_status status = gm_sweep_record_read(out, jobs, err);

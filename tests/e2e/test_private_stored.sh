@@ -38,7 +38,7 @@ sites_make() {
         sets="$sets${sets:+, }\"$card\""
     done
     cat >"$dir/job.json" <<END
-{ "name": "stored", "model": { "config": "config.json" }, "data": { "kind": "private", "sets": [ $sets ] },
+{ "version": 1, "name": "stored", "model": { "config": "config.json" }, "data": { "kind": "private", "sets": [ $sets ] },
   "train": { "steps": 12, "batch": 30, "rounds": { "lr": 0.5, "combine": "secure" }, "optimizer": { "name": "sgd", "lr": 1 } } }
 END
 }

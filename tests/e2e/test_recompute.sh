@@ -16,7 +16,7 @@ sed -i 's/"n_embd": 16, "n_layer": 1/"n_embd": 128, "n_layer": 8/; s/"n_position
     "$dir/config.json"
 "$gradmill" train "$dir/first.json" --out "$dir/base" --threads 1 --json >/dev/null || fail "no base"
 cat >"$dir/lora.json" <<END
-{ "name": "lora", "model": { "base": "base" }, "adapter": { "rank": 4 },
+{ "version": 1, "name": "lora", "model": { "base": "base" }, "adapter": { "rank": 4 },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0.1 },
   "train": { "steps": 2, "batch": 8, "seq": 64, "shards": 2, "eval_batches": 1 },
   "verify": { "replay": 1 } }

@@ -103,10 +103,10 @@ static void job_write(const struct gm_folder *folder, char cards[][GM_CARD_TEXT_
         "{\"model_type\": \"gradmill-mlp\", \"inputs\": 4, \"hidden\": [8], "
         "\"outputs\": 2}";
     char job[8192];
-    size_t length = (size_t)snprintf(
-        job, sizeof job,
-        "{\"name\": \"t\", \"model\": {\"config\": \"config.json\"}, \"data\": {\"kind\": "
-        "\"private\", \"sets\": [");
+    size_t length = (size_t)snprintf(job, sizeof job,
+                                     "{\"version\": 1, \"name\": \"t\", \"model\": {\"config\": "
+                                     "\"config.json\"}, \"data\": {\"kind\": "
+                                     "\"private\", \"sets\": [");
     for (int i = 0; i < count; i++)
         length += (size_t)snprintf(job + length, sizeof job - length, "%s\"%s\"",
                                    i == 0 ? "" : ", ", cards[i]);

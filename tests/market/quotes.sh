@@ -26,7 +26,7 @@ large='"model": { "base": "8b" }, "adapter": { "rank": 16 }, "precision": "bf16"
 failed=0 within=
 row() { # TEXT JOB-FIELDS TRAIN-FIELDS MARKET...
     cat >"$dir/job.json" <<END
-{ "name": "quoted", $2, "data": { "kind": "tokens", "path": "tokens.bin", "validation": 0.1 }, "train": { "seq": 2048, "optimizer": { "lr": 0.001 }, $3 } }
+{ "version": 1, "name": "quoted", $2, "data": { "kind": "tokens", "path": "tokens.bin", "validation": 0.1 }, "train": { "seq": 2048, "optimizer": { "lr": 0.001 }, $3 } }
 END
     printf '| %s ' "$1"
     shift 3

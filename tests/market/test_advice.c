@@ -78,7 +78,7 @@ static void job_make(const char *train)
         gm_composed_fini(&composed);
     (void)snprintf(
         text, sizeof text,
-        "{\"name\": \"advised\", \"model\": {\"config\": \"config.json\"},"
+        "{\"version\": 1, \"name\": \"advised\", \"model\": {\"config\": \"config.json\"},"
         " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0},"
         " \"train\": {%s, \"seq\": 1024, \"dropout\": 0, \"optimizer\": {\"lr\": 0.001}}}",
         train);

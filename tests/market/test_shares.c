@@ -58,7 +58,7 @@ static void test_job_init(struct entrant *entrant, const char *folder, struct gm
                " \"n_embd\": 512, \"n_layer\": 1, \"n_head\": 2}");
     (void)snprintf(
         job, sizeof job,
-        "{\"name\": \"contest\", \"model\": {\"config\": \"config.json\"},"
+        "{\"version\": 1, \"name\": \"contest\", \"model\": {\"config\": \"config.json\"},"
         " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": %s},"
         " \"train\": {\"steps\": %u, \"batch\": %u, \"seq\": 64, \"shards\": %u, \"dropout\": 0,"
         " \"eval_every\": 1, \"eval_batches\": 1, \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",

@@ -11,7 +11,7 @@ job_write job 1000000 1 0 2
 sed -i 's/"seed": 3,/& "eval_every": 20, "save_every": 50,/' job.json
 cp -r alone-first base
 cat >lora.json <<END
-{ "name": "lora", "model": { "base": "./base" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
+{ "version": 1, "name": "lora", "model": { "base": "./base" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0 },
   "train": { "steps": 1000000, "batch": 2, "seq": 16, "save_every": 50, "optimizer": { "name": "adamw", "lr": 0.01 },
              "schedule": { "name": "constant" } } }

@@ -12,7 +12,7 @@ job_write first 1 1 0
 sed -i 's/"n_embd": 16, "n_layer": 1/"n_embd": 512, "n_layer": 1/' config.json
 "$gradmill" train first.json --out base --threads 1 --json >/dev/null || fail "no model to begin with"
 cat >job.json <<END
-{ "name": "lora", "model": { "base": "good/base" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
+{ "version": 1, "name": "lora", "model": { "base": "good/base" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0 },
   "train": { "steps": 3, "batch": 2, "seq": 16, "optimizer": { "name": "adamw", "lr": 0.01 } } }
 END

@@ -17,7 +17,7 @@ sent() { ip -s -j link show lan | sed 's/.*"rx":{"bytes":\([0-9]*\).*/\1/'; }
 # sent.
 run() {
     cat >lora.json <<END
-{ "name": "lora", "model": { "base": "$1" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
+{ "version": 1, "name": "lora", "model": { "base": "$1" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0 },
   "train": { "steps": 3, "batch": 2, "seq": 16, "optimizer": { "name": "adamw", "lr": 0.01 } } }
 END

@@ -27,7 +27,10 @@ ends 7 'name a folder on another one with --dir' up --dir c/pool --listen tcp://
 
 tar -xJf "$stored/stopped-ssh1.txz"
 cp -a stopped abandoned
+cp earlier.json unchanged.json
+sed -i 's/"name": "earlier"/"version": 1, &/' earlier.json
 train_alone earlier
+mv unchanged.json earlier.json
 ends 0 'is stopped' status stopped
 laptop train earlier.json --ssh box --out stopped
 has_trained stopped earlier

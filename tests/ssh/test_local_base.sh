@@ -10,7 +10,7 @@ mkdir project
 "$gradmill" train first.json --out project/base --threads 1 --json >/dev/null || fail "no model to begin with"
 cp text.txt project
 cat >project/lora.json <<END
-{ "name": "lora", "model": { "base": "base" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
+{ "version": 1, "name": "lora", "model": { "base": "base" }, "adapter": { "rank": 1, "modules": ["c_attn"] },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0 },
   "train": { "steps": 3, "batch": 2, "seq": 16, "save_every": 2, "optimizer": { "name": "adamw", "lr": 0.01 } } }
 END

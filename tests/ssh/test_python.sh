@@ -11,6 +11,7 @@ export GRADMILL_LIBRARY PYTHONPATH="$root/python"
 hosts_open "$@"
 job_write job 12 2 0
 mkdir grpo && cp "$root"/tests/stored/rollouts1/* grpo
+sed -i 's/"name": "counting"/"version": 1, &/' grpo/job.json
 host_make box
 host_own box
 host_boot box
