@@ -15,6 +15,7 @@
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
+#include "job/secagg.h"
 
 enum {
     JOB_UNREACHED_KEY = 44,
@@ -154,7 +155,7 @@ static enum gm_status unstaged_disputes_discard(struct gm_broker *broker, struct
 /* The hash of a job covers its version of secure aggregation, so the job cannot be converted. */
 static enum gm_status secagg_1_job_end(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    if (!job->loaded || job->recipe.keys == NULL || job->recipe.sum_version == GM_SECAGG_V2)
+    if (!job->loaded || gm_secagg_version_check(&job->recipe, NULL) == GM_OK)
         return GM_OK;
     return gm_broker_job_end(broker, job, GM_JOB_FAILED,
                              "failed: it uses version 1 of secure aggregation, which let a broker "

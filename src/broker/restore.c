@@ -28,11 +28,6 @@
 
 enum { GATHER_AGAIN_MS = 30000 };
 
-static uint64_t saturating_sub(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 static struct gm_account account_of(const struct gm_broker_id *job)
 {
     return gm_account_make(GM_ACCOUNT_JOB, job->bytes);
@@ -171,8 +166,8 @@ static enum gm_status refund_take_back(struct gm_broker *broker, const struct gm
                                        uint64_t nano)
 {
     const struct gm_account account = account_of(&job->id);
-    GM_TRY(budget_refill_from_owner(broker, job,
-                                    saturating_sub(nano, gm_broker_balance(broker, account))));
+    GM_TRY(budget_refill_from_owner(
+        broker, job, gm_u64_saturating_sub(nano, gm_broker_balance(broker, account))));
     const struct gm_posting_move move = {account, operator_account(),
                                          gm_u64_min(nano, gm_broker_balance(broker, account))};
     return gm_broker_budget_post(broker, GM_POSTING_TRUSTED_PAY, move, &job->id,
@@ -231,13 +226,13 @@ static enum gm_status job_accounts_rebalance(struct gm_broker *broker, struct gm
     const uint64_t due =
         job->restore.owed_nano + history->paid + history->taken_back + history->to_operator;
     const uint64_t received = history->refunded + lost;
-    job->restore.owed_nano = saturating_sub(due, received);
+    job->restore.owed_nano = gm_u64_saturating_sub(due, received);
     escrow_owner_set(broker, &job->id, &job->owner);
     gm_broker_budget_repayment_add(job, history->forfeited - lost + history->amends);
     if (job->state == GM_JOB_RUNNING && !history->cancelled)
         GM_TRY(budget_refill_from_owner(broker, job,
-                                        saturating_sub(history->to_owner, history->again)));
-    GM_TRY(refund_take_back(broker, job, saturating_sub(received, due)));
+                                        gm_u64_saturating_sub(history->to_owner, history->again)));
+    GM_TRY(refund_take_back(broker, job, gm_u64_saturating_sub(received, due)));
     return job->state == GM_JOB_RUNNING ? GM_OK : gm_broker_budget_end(broker, job);
 }
 
@@ -384,9 +379,10 @@ static enum gm_status orphan_settle(struct gm_broker *broker, const struct orpha
                                          gm_broker_account_free(broker, &orphan->owner),
                                          gm_broker_balance(broker, account_of(job))};
     char hex[2 * GM_ID_BYTES + 1];
-    GM_TRY(debt_set(broker, job, &orphan->owner,
-                    saturating_sub(history->paid + history->taken_back + history->to_operator,
-                                   history->refunded + history->forfeited)));
+    GM_TRY(
+        debt_set(broker, job, &orphan->owner,
+                 gm_u64_saturating_sub(history->paid + history->taken_back + history->to_operator,
+                                       history->refunded + history->forfeited)));
     escrow_owner_set(broker, job, &broker->config.key->public_key);
     GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, rest, job,
                                  "the job was lost in a restore"));

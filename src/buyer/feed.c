@@ -36,11 +36,6 @@ struct feeding {
     char told[GM_WIRE_TEXT_MAX + 1];
 };
 
-static uint64_t now_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 static void GM_PRINTF(2, 3) progress_print(struct feeding *f, const char *format, ...)
 {
     const struct gm_market *market = &f->buyer->market;
@@ -49,7 +44,7 @@ static void GM_PRINTF(2, 3) progress_print(struct feeding *f, const char *format
     va_start(arguments, format);
     (void)vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
-    f->told_ms = now_ms();
+    f->told_ms = gm_clock_monotonic_ms();
     if (market->tell != NULL)
         market->tell(market->tell_ctx, line);
 }
@@ -66,12 +61,12 @@ static enum gm_status job_await(struct feeding *f, struct gm_error *err)
     struct gm_job_view view;
     if (atomic_load(f->buyer->call->cancelled))
         return gm_error_set(err, GM_CANCELLED, "stopped");
-    gm_clock_wait_ms(
-        (uint32_t)gm_u64_min(POLL_MS_MAX, gm_u64_max(POLL_MS_MIN, (now_ms() - f->moved_ms) / 4)));
-    if (now_ms() - f->told_ms < TELL_MS)
+    gm_clock_wait_ms((uint32_t)gm_u64_min(
+        POLL_MS_MAX, gm_u64_max(POLL_MS_MIN, (gm_clock_monotonic_ms() - f->moved_ms) / 4)));
+    if (gm_clock_monotonic_ms() - f->told_ms < TELL_MS)
         return GM_OK;
     GM_TRY(gm_job_view_get(&f->buyer->market, f->feeder.job, &view, err));
-    f->told_ms = now_ms();
+    f->told_ms = gm_clock_monotonic_ms();
     if (strcmp(view.text, f->told) == 0)
         return GM_OK;
     memcpy(f->told, view.text, sizeof f->told);
@@ -127,7 +122,7 @@ static void step_report(struct feeding *f, uint32_t step, const struct gm_rollou
                   (json_int_t)steps, "loss", "reward_std", gm_value_number(figures.reward_std));
     gm_call_event_emit(f->buyer->call,
                        gm_reward_step_metrics_add(event, &f->rewards.history, step, false));
-    if (now_ms() - f->told_ms >= TELL_MS || step == steps)
+    if (gm_clock_monotonic_ms() - f->told_ms >= TELL_MS || step == steps)
         progress_print(f, "step %u of %llu: reward %.4g, answers of %.1f tokens", step,
                        (unsigned long long)steps, (double)figures.reward,
                        (double)figures.answer_tokens);
@@ -307,7 +302,7 @@ static enum gm_status job_feed(struct feeding *f, struct gm_error *err)
             return status;
         failed = status != GM_OK ? feeds : (struct gm_msg_feeds){.count = UINT64_MAX};
         f->count += status == GM_OK && !f->stopped;
-        f->moved_ms = now_ms();
+        f->moved_ms = gm_clock_monotonic_ms();
     }
 }
 
@@ -474,7 +469,7 @@ static enum gm_status job_run(struct feeding *f, struct gm_market_budget budget,
         gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", sent->warning);
     sent->warning[0] = sent->waits[0] = '\0';
     sent->needs_credits = false;
-    f->moved_ms = now_ms();
+    f->moved_ms = gm_clock_monotonic_ms();
     const enum gm_status status = job_feed(f, err);
     if (status == GM_OK)
         return job_finish(f, err);

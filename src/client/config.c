@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/json/json_decode.h"
 #include "base/os/machine.h"
+#include "base/text_view.h"
 #include "trust/key.h"
 
 enum { FILE_BYTES_MAX = 64 << 10, JSON_BYTES_MAX = 4 << 20 };
@@ -63,12 +64,10 @@ static enum gm_status setting_read(const char *name, const json_t *value, struct
 static enum gm_status settings_read(struct gm_bytes text, struct gm_config *out,
                                     struct gm_error *err)
 {
-    static const char bom[] = "\xEF\xBB\xBF";
     json_t *root, *value;
     const char *name;
     int line;
-    if (text.size_bytes >= sizeof bom - 1 && memcmp(text.data, bom, sizeof bom - 1) == 0)
-        text = (struct gm_bytes){text.data + sizeof bom - 1, text.size_bytes - (sizeof bom - 1)};
+    text = gm_text_mark_skip(text);
     enum gm_status status =
         gm_json_decode(text, JSON_REJECT_DUPLICATES, JSON_BYTES_MAX, &root, &line, err);
     if (status != GM_OK)

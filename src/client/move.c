@@ -333,11 +333,6 @@ static void blob_name_append(void *ctx, const struct gm_hash *name)
     gm_buf_append(ctx, name, sizeof *name);
 }
 
-static int names_compare(const void *a, const void *b)
-{
-    return gm_hash_compare(a, b);
-}
-
 /* Makes `names` the job's list of blobs, sorted and without duplicates. Fails if one is missing
    from the folder. */
 static enum gm_status blob_list_finish(struct gm_composed *composed, struct gm_buf *names,
@@ -348,7 +343,7 @@ static enum gm_status blob_list_finish(struct gm_composed *composed, struct gm_b
     const size_t count = names->size_bytes / sizeof *all;
     if (names->status != GM_OK)
         return gm_error_set(err, names->status, "not enough memory");
-    qsort(all, count, sizeof *all, names_compare);
+    qsort(all, count, sizeof *all, gm_hash_order);
     composed->blobs = all;
     for (size_t i = 0; i < count; i++) {
         if (i > 0 && gm_hash_equal(&all[i], &all[composed->blob_count - 1]))

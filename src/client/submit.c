@@ -17,12 +17,6 @@
 #include "train/local/exported_precision.h"
 #include "trust/blake3/blake3.h"
 
-static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
-                                void *out, uint64_t size_bytes, struct gm_error *err)
-{
-    return gm_blob_store_read(ctx, root, offset_bytes, out, size_bytes, err);
-}
-
 static bool broker_has_from_hub(const struct gm_composed *composed,
                                 const struct gm_market_base *base, const struct gm_hash *root)
 {
@@ -49,7 +43,7 @@ static enum gm_status blobs_send(struct gm_market *market, const struct gm_compo
         (void)gm_blob_store_has(composed->store, &name->root, &name->size_bytes);
         total_bytes += name->size_bytes;
     }
-    struct gm_blob_source source = {composed->store, blob_read};
+    struct gm_blob_source source = {composed->store, gm_blob_store_reader};
     if (market->expect != NULL)
         market->expect(market->expect_ctx, total_bytes);
     enum gm_status status = gm_transfer_put(&market->transfer, NULL, names, count, &source, err);

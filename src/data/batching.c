@@ -29,15 +29,9 @@ enum {
 
 __extension__ typedef unsigned __int128 wide;
 
-static uint64_t divide_up(uint64_t a, uint64_t b)
-{
-    assert(b > 0);
-    return (a + b - 1) / b;
-}
-
 static uint32_t round_up_to_block(uint64_t count)
 {
-    return (uint32_t)(divide_up(count, GM_PACKED_BLOCK) * GM_PACKED_BLOCK);
+    return (uint32_t)(gm_u64_divide_up(count, GM_PACKED_BLOCK) * GM_PACKED_BLOCK);
 }
 
 static uint32_t limit_raise(uint32_t limit)
@@ -91,7 +85,7 @@ static bool has_little_padding(uint64_t tokens, uint64_t room)
 
 static bool forces_larger_steps(const struct gm_batching_request *request, const struct totals *all)
 {
-    const uint64_t tasks = divide_up(all->count, request->batch) * request->shards;
+    const uint64_t tasks = gm_u64_divide_up(all->count, request->batch) * request->shards;
     return !has_little_padding(all->tokens, tasks * all->most.tokens);
 }
 
@@ -183,13 +177,14 @@ static uint32_t longest_piece_tokens(const struct search *s)
 /* Returns the lowest possible limit on a task's tokens outside shared prefixes. */
 static uint32_t unshared_tokens_min(const struct search *s, const struct gm_batching *plan)
 {
-    return round_up_to_block(gm_u64_max(divide_up(s->own.sum + 1, task_count(plan)), s->own.most));
+    return round_up_to_block(
+        gm_u64_max(gm_u64_divide_up(s->own.sum + 1, task_count(plan)), s->own.most));
 }
 
 /* The first limit that is tried for a task's targets. */
 static uint32_t targets_limit_min(const struct search *s, const struct gm_batching *plan)
 {
-    const uint64_t mean = divide_up(s->all.targets, task_count(plan));
+    const uint64_t mean = gm_u64_divide_up(s->all.targets, task_count(plan));
     const bool slow = plan->pieces == 2 && s->request->count > FEW_PAIRS;
     const uint64_t slack = slow ? mean * HEAD_SLACK_PERCENT / 100 : 0;
     return round_up_to_block(gm_u64_max(mean + slack, s->all.most.targets));
@@ -274,9 +269,10 @@ static struct gm_batching batching_plan_make(const struct search *s, uint32_t st
 {
     struct gm_batching plan = {
         steps, shards, {.rows = rows}, gm_batching_pieces_per_sample(s->request)};
-    const uint64_t least = gm_u64_max(longest_piece_tokens(s), divide_up(s->all.most.tokens, rows));
+    const uint64_t least =
+        gm_u64_max(longest_piece_tokens(s), gm_u64_divide_up(s->all.most.tokens, rows));
     plan.shape.length =
-        round_up_to_block(gm_u64_max(divide_up(s->all.tokens, row_count(&plan)), least));
+        round_up_to_block(gm_u64_max(gm_u64_divide_up(s->all.tokens, row_count(&plan)), least));
     if (s->shares) /* This is an estimate until the samples are placed. */
         plan.shape.distinct = round_up_to_block(unshared_tokens_min(s, &plan) + s->prefix_tokens);
     return plan;
@@ -287,11 +283,11 @@ static struct gm_batching batching_plan_make(const struct search *s, uint32_t st
 static uint32_t steps_choose(struct search *s)
 {
     const struct gm_batching_request *request = s->request;
-    const uint32_t usual = (uint32_t)divide_up(request->count, request->batch);
+    const uint32_t usual = (uint32_t)gm_u64_divide_up(request->count, request->batch);
     const uint32_t length = s->all.most.tokens;
     if (!forces_larger_steps(request, &s->all))
         return usual;
-    uint32_t steps = (uint32_t)divide_up(s->all.tokens, (uint64_t)length * request->shards);
+    uint32_t steps = (uint32_t)gm_u64_divide_up(s->all.tokens, (uint64_t)length * request->shards);
     for (; steps < usual; steps += 1 + steps / 64) {
         s->epoch.plan = batching_plan_make(s, steps, request->shards, 1);
         s->epoch.plan.shape.length = length;
@@ -308,15 +304,16 @@ static uint32_t steps_choose(struct search *s)
 static uint32_t preferred_shard_count(const struct search *s, uint32_t steps, uint32_t percent)
 {
     const uint32_t unit = s->request->shards;
-    const uint64_t parts = (uint64_t)steps * unit, tokens = divide_up(s->all.tokens, parts);
-    uint64_t times = divide_up(tokens, GM_TASK_TOKENS);
+    const uint64_t parts = (uint64_t)steps * unit, tokens = gm_u64_divide_up(s->all.tokens, parts);
+    uint64_t times = gm_u64_divide_up(tokens, GM_TASK_TOKENS);
     if (s->shares) {
-        const uint64_t own = divide_up(s->own.sum, parts);
+        const uint64_t own = gm_u64_divide_up(s->own.sum, parts);
         const uint64_t own_room = GM_TASK_TOKENS - gm_u64_min(s->prefix_tokens, GM_TASK_TOKENS / 2);
         const uint64_t rows_room =
             GM_SHARED_ROWS_TIMES * gm_u64_max(GM_TASK_TOKENS, longest_piece_tokens(s));
-        times = gm_u64_min(divide_up(own, own_room), own * percent / 100 / (s->own.most + 1));
-        times = gm_u64_max(times, divide_up(tokens, rows_room));
+        times =
+            gm_u64_min(gm_u64_divide_up(own, own_room), own * percent / 100 / (s->own.most + 1));
+        times = gm_u64_max(times, gm_u64_divide_up(tokens, rows_room));
     }
     times = gm_u64_min(times, tokens * percent / 100 / s->all.most.tokens);
     times = gm_u64_min(times, gm_u64_min(s->epoch.rows_max / parts, s->request->shards_max / unit));
@@ -374,14 +371,14 @@ static void shard_counts_try(struct search *s, uint32_t steps, struct gm_batchin
     const uint32_t smaller = s->request->seeks_cheapest_shape
                                  ? preferred_shard_count(s, steps, 100 + BATCH_PERCENT)
                                  : usual;
-    const uint64_t tokens = divide_up(s->all.tokens, (uint64_t)steps * unit);
+    const uint64_t tokens = gm_u64_divide_up(s->all.tokens, (uint64_t)steps * unit);
     if (smaller != usual)
         row_counts_try(s, steps, smaller, best);
     row_counts_try(s, steps, usual, best);
     if (plan_has_little_padding(s, best) || tokens <= GM_TASK_TOKENS)
         return;
     for (uint64_t times =
-             divide_up(tokens, gm_u64_max(GM_TASK_TOKENS, 2 * (uint64_t)s->all.most.tokens));
+             gm_u64_divide_up(tokens, gm_u64_max(GM_TASK_TOKENS, 2 * (uint64_t)s->all.most.tokens));
          times * unit <= gm_u64_min(2 * (uint64_t)usual, s->request->shards_max);
          times += 1 + times / 16) {
         if (times * unit != usual && times * unit != smaller)
@@ -397,9 +394,9 @@ static void larger_steps_try(struct search *s, struct gm_batching *best)
     if ((wide)s->all.most.tokens * request->count <= (wide)2 * s->all.tokens)
         return;
     const uint64_t row = (uint64_t)longest_piece_tokens(s) * request->shards;
-    const uint64_t filling = s->all.tokens / row / divide_up(s->all.tokens, row * s->steps);
-    const uint64_t fewest =
-        divide_up((uint64_t)request->count * 100, (uint64_t)request->batch * (100 + BATCH_PERCENT));
+    const uint64_t filling = s->all.tokens / row / gm_u64_divide_up(s->all.tokens, row * s->steps);
+    const uint64_t fewest = gm_u64_divide_up((uint64_t)request->count * 100,
+                                             (uint64_t)request->batch * (100 + BATCH_PERCENT));
     for (uint64_t steps = gm_u64_max(filling, fewest);
          steps < s->steps && steps <= gm_u64_max(filling + 1, fewest); steps++)
         shard_counts_try(s, (uint32_t)steps, best);
@@ -448,7 +445,7 @@ enum gm_status gm_batching_choose(const struct gm_batching_request *request,
         gm_mem_new((size_t)request->count * gm_batching_pieces_per_sample(request), sizeof *rows);
     if (rows == NULL) {
         status = gm_error_no_memory_for(err, "packing the samples");
-    } else if (s.all.tokens / divide_up(request->count, request->batch) > INT32_MAX / 2) {
+    } else if (s.all.tokens / gm_u64_divide_up(request->count, request->batch) > INT32_MAX / 2) {
         status = gm_error_set(err, GM_LIMIT, "a batch has more than 2^30 tokens");
     } else {
         s.epoch.rows = rows;

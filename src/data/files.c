@@ -6,12 +6,8 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text_view.h"
 #include "data/dataset.h"
-
-static int path_compare(const void *left, const void *right)
-{
-    return strcmp(*(char *const *)left, *(char *const *)right);
-}
 
 static enum gm_status path_add(struct gm_files *files, const char *path)
 {
@@ -154,7 +150,7 @@ static void files_sort(struct gm_files *files)
 {
     size_t kept = 0;
     if (files->count > 1)
-        qsort(files->paths, files->count, sizeof *files->paths, path_compare);
+        qsort(files->paths, files->count, sizeof *files->paths, gm_text_order);
     for (size_t i = 0; i < files->count; i++) {
         if (kept > 0 && strcmp(files->paths[kept - 1], files->paths[i]) == 0)
             gm_mem_free(files->paths[i]);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text_view.h"
 #include "data/dataset.h"
 #include "data/files.h"
 #include "data/npy.h"
@@ -94,12 +95,6 @@ static enum gm_status llmc_parse(const struct gm_source_file *file, const uint8_
     return GM_OK;
 }
 
-static bool ends_with(const char *text, const char *end)
-{
-    size_t size = strlen(text), end_size = strlen(end);
-    return size >= end_size && strcmp(text + size - end_size, end) == 0;
-}
-
 /* Tokens of 2 bytes that are something else, by what their values have in common. NULL: they may be
    tokens. */
 static const char *doubt(const uint8_t *start, uint64_t size_bytes)
@@ -146,7 +141,7 @@ static enum gm_status npy_form(const struct gm_source_file *file, struct gm_byte
 static enum gm_status plain_form(const struct gm_source_file *file, struct gm_bytes start,
                                  struct form *out, struct gm_error *err)
 {
-    out->dtype = ends_with(file->path, ".u32.bin") ? GM_DTYPE_U32 : GM_DTYPE_U16;
+    out->dtype = gm_text_ends_with(file->path, ".u32.bin") ? GM_DTYPE_U32 : GM_DTYPE_U16;
     if (file->size_bytes % gm_dtype_size_bytes(out->dtype) != 0)
         return gm_error_set(err, GM_INVALID,
                             "%s: %" PRIu64 " bytes are not a multiple of the size of %s tokens "

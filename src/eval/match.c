@@ -3,6 +3,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "base/text_view.h"
 #include "text/chat.h"
 #include "text/chat_json.h"
 #include "text/tool_calls.h"
@@ -10,14 +11,9 @@
 
 /* ---- texts ---- */
 
-static struct gm_bytes bytes_of(const char *text)
-{
-    return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
-}
-
 static struct gm_bytes part_of(struct gm_bytes text, size_t from, size_t to)
 {
-    return to > from ? (struct gm_bytes){text.data + from, to - from} : bytes_of("");
+    return to > from ? (struct gm_bytes){text.data + from, to - from} : gm_text_view("");
 }
 
 static void text_append(struct gm_buf *out, struct gm_bytes text)
@@ -75,11 +71,12 @@ enum gm_status gm_matching_pattern_set(struct gm_matching *matching, const char 
     for (enum gm_match_slot slot = GM_SLOT_TEXT; slot <= GM_SLOT_NUMBER; slot++) {
         for (const char *at = pattern; (at = strstr(at, slots[slot])) != NULL; at++, count++) {
             matching->slot = slot;
-            matching->before = gm_chat_trim(part_of(bytes_of(pattern), 0, (size_t)(at - pattern)));
-            matching->after = gm_chat_trim(bytes_of(at + strlen(slots[slot])));
+            matching->before =
+                gm_chat_trim(part_of(gm_text_view(pattern), 0, (size_t)(at - pattern)));
+            matching->after = gm_chat_trim(gm_text_view(at + strlen(slots[slot])));
         }
     }
-    if (count == 1 && gm_utf8_valid(bytes_of(pattern)))
+    if (count == 1 && gm_utf8_valid(gm_text_view(pattern)))
         return GM_OK;
     return gm_error_set(err, GM_USAGE,
                         "--extract: expected a text with exactly one of {text}, {word} and "
@@ -90,7 +87,7 @@ enum gm_status gm_matching_pattern_set(struct gm_matching *matching, const char 
    with NULL. */
 static size_t any_word_skip(struct gm_bytes text, size_t at, const char *const *words)
 {
-    while (*words != NULL && !has_word_at(text, at, bytes_of(*words)))
+    while (*words != NULL && !has_word_at(text, at, gm_text_view(*words)))
         words++;
     return at + (*words != NULL ? strlen(*words) : 0);
 }
@@ -143,7 +140,7 @@ static size_t word_end(struct gm_bytes text, size_t at)
 static size_t text_end(struct gm_bytes text, size_t at, struct gm_bytes after)
 {
     if (!is_char_among(after, 0, "}"))
-        return word_find(text, at, after.size_bytes > 0 ? after : bytes_of("\n"));
+        return word_find(text, at, after.size_bytes > 0 ? after : gm_text_view("\n"));
     for (size_t depth = 0; at < text.size_bytes && (depth > 0 || !has_word_at(text, at, after));
          at++) {
         depth += text.data[at] == '{';
@@ -188,7 +185,7 @@ static void number_append(struct gm_buf *out, struct gm_bytes number)
 {
     const size_t sign = sign_end(number, 0);
     const size_t from = chars_skip(number, sign, "0{,}"),
-                 point = word_find(number, 0, bytes_of("."));
+                 point = word_find(number, 0, gm_text_view("."));
     size_t to = number.size_bytes;
     while (to > point && is_char_among(number, to - 1, "0."))
         to--;
@@ -288,7 +285,7 @@ static void canonical_append(struct gm_buf *out, json_t *value)
     json_decref(numbers_unify(value));
     char *text = json_dumps(value, JSON_SORT_KEYS | JSON_COMPACT);
     if (text != NULL)
-        text_append(out, bytes_of(text));
+        text_append(out, gm_text_view(text));
     else
         out->status = GM_NO_MEMORY;
     gm_mem_free(text);
@@ -297,7 +294,7 @@ static void canonical_append(struct gm_buf *out, json_t *value)
 /* Moves the tool calls between literal <tool_call> tags to `calls`, and the rest to `prose`. */
 static void tool_calls_extract(struct gm_bytes text, json_t *calls, struct gm_buf *prose)
 {
-    const struct gm_bytes open = bytes_of("<tool_call>"), close = bytes_of("</tool_call>");
+    const struct gm_bytes open = gm_text_view("<tool_call>"), close = gm_text_view("</tool_call>");
     size_t at = 0;
     for (size_t begin, end;
          (end = word_find(text, begin = word_find(text, at, open), close)) < text.size_bytes;
@@ -327,7 +324,7 @@ static bool bare_call_append(struct gm_buf *out, struct gm_bytes text)
 
 static struct gm_bytes text_after_reasoning(struct gm_bytes content)
 {
-    const struct gm_bytes mark = bytes_of("</think>");
+    const struct gm_bytes mark = gm_text_view("</think>");
     for (size_t at; (at = word_find(content, 0, mark)) < content.size_bytes;)
         content = part_of(content, at + mark.size_bytes, content.size_bytes);
     return content;

@@ -6,15 +6,13 @@
 #include "base/file.h"
 #include "base/json/json_decode.h"
 #include "base/mem.h"
+#include "base/text_view.h"
 
 enum gm_status gm_json_parse(const char *name, struct gm_bytes text, struct gm_json **out,
                              struct gm_error *err)
 {
-    static const uint8_t byte_order_mark[] = {0xef, 0xbb, 0xbf}; /* of Windows' editors */
-    const size_t mark_bytes = sizeof byte_order_mark;
     *out = NULL;
-    if (text.size_bytes >= mark_bytes && memcmp(text.data, byte_order_mark, mark_bytes) == 0)
-        text = (struct gm_bytes){text.data + mark_bytes, text.size_bytes - mark_bytes};
+    text = gm_text_mark_skip(text);
     if (text.size_bytes > GM_JSON_SIZE_MAX)
         return gm_error_set(err, GM_LIMIT, "%s: %zu bytes of JSON (at most %d are read)", name,
                             text.size_bytes, GM_JSON_SIZE_MAX);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text_view.h"
 #include "core/op.h"
 
 /* Each pair has the suffix of a parameter's name, and another suffix that checkpoints use for
@@ -22,16 +23,11 @@ enum { ALIAS_COUNT = sizeof aliases / sizeof *aliases };
 static const char GATE[] = "gate_proj.weight", UP[] = "up_proj.weight", DOWN[] = "down_proj.weight";
 static const char FIRST[] = ".experts.0.";
 
-static bool ends_with(const char *name, const char *end)
-{
-    return strlen(name) >= strlen(end) && strcmp(name + strlen(name) - strlen(end), end) == 0;
-}
-
 /* Returns the index of the alias for this name, or ALIAS_COUNT if it has none. */
 static size_t alias_find(const char *name)
 {
     size_t i = 0;
-    while (i < ALIAS_COUNT && !ends_with(name, aliases[i].own))
+    while (i < ALIAS_COUNT && !gm_text_ends_with(name, aliases[i].own))
         i++;
     return i;
 }
@@ -47,7 +43,7 @@ bool gm_stack_alias(char out[static GM_SAFETENSORS_NAME_MAX + 1], const char *na
 
 static uint32_t tensors_per_expert(const struct gm_safetensors_entry *first)
 {
-    return ends_with(first->name, GATE) ? 2 : 1;
+    return gm_text_ends_with(first->name, GATE) ? 2 : 1;
 }
 
 /* Returns the length of a tensor's name up to the expert's number. */

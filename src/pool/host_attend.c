@@ -29,11 +29,6 @@ enum {
    are derived from the host's key, and lie below Linux's ephemeral ports. */
 enum { PORTS = 8, PORT_FIRST = 20000, PORT_SPAN = 12000 };
 
-static uint64_t now_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 static uint32_t tunnel_port_of(const struct gm_host *host, uint32_t index)
 {
     return PORT_FIRST + gm_load_u32(host->key.bytes) % PORT_SPAN + index;
@@ -46,7 +41,7 @@ static enum gm_status pause_until(const struct gm_host *host, uint64_t due_ms, s
         GM_TRY(gm_host_ban_check(host, err));
         if (atomic_load(host->remote.link.stop))
             return gm_error_set(err, GM_CANCELLED, "stopped");
-        if (now_ms() >= due_ms)
+        if (gm_clock_monotonic_ms() >= due_ms)
             return GM_OK;
     }
 }
@@ -128,7 +123,8 @@ static void task_status_parse(void *ctx, const char *name, const char *value)
     task->has_succeeded = gm_text_word_find(value, "0") != NULL;
     task->saw_worker |= task->runs && task->is_worker;
     task->unanswered = 0;
-    atomic_store(&task->host->heard_ms, task->runs && task->is_worker ? now_ms() : 0);
+    atomic_store(&task->host->heard_ms,
+                 task->runs && task->is_worker ? gm_clock_monotonic_ms() : 0);
 }
 
 /* Exchanges heartbeats with the host until its task ends. Heartbeats are counted rather than timed,
@@ -145,7 +141,8 @@ static enum gm_status heartbeats_exchange(struct task *task, struct gm_ssh_proce
             watch->input = (struct gm_bytes){(const uint8_t *)beat, strlen(beat)};
         if (task->unanswered++ == DEAF_BEATS)
             return gm_error_set(err, GM_TIMEOUT, "it does not answer");
-        for (const uint64_t due_ms = now_ms() + BEAT_MS; now_ms() < due_ms;) {
+        for (const uint64_t due_ms = gm_clock_monotonic_ms() + BEAT_MS;
+             gm_clock_monotonic_ms() < due_ms;) {
             const bool runs =
                 gm_ssh_process_step(watch, NAP_MS, gm_remote_output_line_parse, &reader);
             GM_TRY(pause_until(host, 0, err));
@@ -280,7 +277,7 @@ static enum gm_status lifecycle_order_execute(struct gm_host *host, enum gm_life
         return gm_host_devices_inspect(host, err);
     case GM_LIFE_AWAIT:
         while (!atomic_load(&host->hosts->serving))
-            GM_TRY(pause_until(host, now_ms() + NAP_MS, err));
+            GM_TRY(pause_until(host, gm_clock_monotonic_ms() + NAP_MS, err));
         return GM_OK;
     case GM_LIFE_WATCH:
     case GM_LIFE_DRAIN:
@@ -340,13 +337,13 @@ static void host_lifecycle_run(struct gm_host *host, struct gm_life *life)
         enum gm_status status = GM_OK;
         if (orders.order == GM_LIFE_LOGIN)
             gm_ssh_logout(&host->remote.link);
-        if (orders.due_ms > now_ms())
+        if (orders.due_ms > gm_clock_monotonic_ms())
             status = pause_until(host, orders.due_ms, &event.result);
         if (status == GM_OK)
             status = lifecycle_order_execute(host, orders.order, &event, &event.result);
         event.result.status = status;
         pool_state_read(host, life, &event);
-        gm_life_step(life, &event, now_ms(), &orders);
+        gm_life_step(life, &event, gm_clock_monotonic_ms(), &orders);
         for (size_t i = 0; i < orders.note_count; i++)
             gm_host_log(host, orders.notes[i].level, "%s", orders.notes[i].text);
         host_phase_publish(host, life);

@@ -23,11 +23,6 @@ enum {
 
 #define GROUP "ssh-hosts" /* This group marks the hosts' keys among a pool's members. */
 
-static uint64_t now_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 void gm_host_log(const struct gm_host *host, enum gm_log_level level, const char *format, ...)
 {
     char text[2 * GM_ERROR_TEXT_SIZE];
@@ -341,9 +336,9 @@ static void *watcher_main(void *arg)
     struct gm_hosts *hosts = arg;
     struct gm_error err;
     for (uint64_t due_ms = 0; !atomic_load(&hosts->ending); gm_clock_wait_ms(NAP_MS)) {
-        if (now_ms() >= due_ms) {
+        if (gm_clock_monotonic_ms() >= due_ms) {
             const bool awaits = worker_states_poll(hosts, hosts->watch_context);
-            due_ms = now_ms() + (awaits ? ARRIVAL_POLL_MS : BAN_POLL_MS);
+            due_ms = gm_clock_monotonic_ms() + (awaits ? ARRIVAL_POLL_MS : BAN_POLL_MS);
         }
         if (gm_hosts_enough_check(hosts, &err) != GM_OK)
             gradmill_context_cancel(hosts->dependent);
@@ -411,8 +406,8 @@ static void late_workers_warn(const struct gm_hosts *hosts)
 
 enum gm_status gm_hosts_workers_await(struct gm_hosts *hosts, struct gm_error *err)
 {
-    uint64_t late_ms = now_ms() + LATE_MS;
-    for (uint64_t due_ms = UINT64_MAX; now_ms() < due_ms;) {
+    uint64_t late_ms = gm_clock_monotonic_ms() + LATE_MS;
+    for (uint64_t due_ms = UINT64_MAX; gm_clock_monotonic_ms() < due_ms;) {
         size_t arrived = 0, lost = 0;
         GM_TRY(gm_hosts_enough_check(hosts, err));
         for (const struct gm_host *h = hosts->all; h < hosts->all + hosts->config.count; h++) {
@@ -422,10 +417,10 @@ enum gm_status gm_hosts_workers_await(struct gm_hosts *hosts, struct gm_error *e
         if (arrived >= hosts->needed && arrived + lost == hosts->config.count)
             break;
         if (arrived >= hosts->needed && due_ms == UINT64_MAX)
-            due_ms = now_ms() + STRAGGLERS_MS;
-        if (now_ms() >= late_ms) {
+            due_ms = gm_clock_monotonic_ms() + STRAGGLERS_MS;
+        if (gm_clock_monotonic_ms() >= late_ms) {
             late_workers_warn(hosts);
-            late_ms = now_ms() + LATE_MS;
+            late_ms = gm_clock_monotonic_ms() + LATE_MS;
         }
         GM_TRY(sleep_and_stop_check(hosts, err));
     }

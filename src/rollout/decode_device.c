@@ -45,11 +45,6 @@ bool gm_decode_prefill_halve(struct gm_decode_shape *shape)
 
 /* ---- the layout of the workspace ---- */
 
-static uint64_t aligned(uint64_t size_bytes)
-{
-    return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
-}
-
 /* Returns the size of one token's keys and values in one layer, in bf16 or f32. */
 static uint64_t cache_row_bytes(const struct gm_model *model, enum gm_profile profile,
                                 uint32_t layer)
@@ -71,9 +66,10 @@ static uint64_t cache_and_states_bytes(const struct gm_model *model,
 {
     uint64_t bytes = 0;
     for (uint32_t layer = 0; layer < model->kept_count; layer++) {
-        bytes += aligned(shape->cache_rows * cache_row_bytes(model, shape->profile, layer));
+        bytes += gm_plan_aligned_bytes(shape->cache_rows *
+                                       cache_row_bytes(model, shape->profile, layer));
         for (int i = 0; model->stateful[layer] && i < 4; i++)
-            bytes += 2 * aligned(state_bytes(model, shape, i / 2, i % 2));
+            bytes += 2 * gm_plan_aligned_bytes(state_bytes(model, shape, i / 2, i % 2));
     }
     return bytes;
 }
@@ -96,8 +92,9 @@ static enum gm_status program_plan(const struct gm_device *device, const struct 
    there is no smaller batch. */
 static uint64_t shared_arena_bytes(const struct gm_decode_shape *shape, const uint64_t bytes[2])
 {
-    return shape->prefill_rows_max == 1 ? aligned(gm_u64_max(bytes[0], bytes[1]))
-                                        : aligned(bytes[0]) + aligned(bytes[1]);
+    return shape->prefill_rows_max == 1
+               ? gm_plan_aligned_bytes(gm_u64_max(bytes[0], bytes[1]))
+               : gm_plan_aligned_bytes(bytes[0]) + gm_plan_aligned_bytes(bytes[1]);
 }
 
 static enum gm_status memory_estimate(const struct gm_device *device, const struct gm_model *model,
@@ -269,7 +266,7 @@ static enum gm_status workspace_view_allocate(struct gm_decode_device *d, uint64
 {
     GM_TRY(device_ops(d)->view_new(d->workspace->buffer, *at_bytes, size_bytes, out, err));
     d->views[d->view_count++] = *out;
-    *at_bytes += aligned(size_bytes);
+    *at_bytes += gm_plan_aligned_bytes(size_bytes);
     return GM_OK;
 }
 

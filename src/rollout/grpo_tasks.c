@@ -25,14 +25,9 @@ static const struct {
 } LENGTHS[GM_GRPO_SHAPES] = {{64, 64}, {64, 40}, {64, 27}, {64, 19},
                              {64, 12}, {32, 8},  {16, 5},  {6, 2}};
 
-static uint64_t divide_up(uint64_t a, uint64_t b)
-{
-    return (a + b - 1) / b;
-}
-
 static uint32_t round_up_to_block(uint64_t count)
 {
-    return (uint32_t)(divide_up(count, GM_PACKED_BLOCK) * GM_PACKED_BLOCK);
+    return (uint32_t)(gm_u64_divide_up(count, GM_PACKED_BLOCK) * GM_PACKED_BLOCK);
 }
 
 /* Returns how many tokens a task computes for `answers` answers of this length with their prompts,
@@ -41,14 +36,15 @@ static uint64_t distinct_token_count(const struct gm_grpo_sizes *sizes, uint64_t
                                      uint64_t length)
 {
     return sizes->prompt_common + answers * length +
-           divide_up(answers, sizes->group) * (sizes->prompt_mean - sizes->prompt_common);
+           gm_u64_divide_up(answers, sizes->group) * (sizes->prompt_mean - sizes->prompt_common);
 }
 
 struct gm_grpo_shape gm_grpo_shape_make(const struct gm_grpo_sizes *sizes, uint32_t number)
 {
     const uint64_t longest =
-        divide_up((uint64_t)sizes->answer_max * LENGTHS[number].longest, PARTS);
-    const uint64_t mean = divide_up((uint64_t)sizes->answer_max * LENGTHS[number].mean, PARTS);
+        gm_u64_divide_up((uint64_t)sizes->answer_max * LENGTHS[number].longest, PARTS);
+    const uint64_t mean =
+        gm_u64_divide_up((uint64_t)sizes->answer_max * LENGTHS[number].mean, PARTS);
     const uint32_t prompt = number < SHAPES_FOR_ALL ? sizes->prompt_max : sizes->prompt_usual;
     const uint32_t length = round_up_to_block(gm_u64_min(sizes->seq, prompt + longest - 1));
     const uint64_t each = gm_u64_min(sizes->prompt_mean + mean, length), in_row = length / each;
@@ -65,7 +61,7 @@ struct gm_grpo_shape gm_grpo_shape_make(const struct gm_grpo_sizes *sizes, uint3
     const uint32_t distinct =
         round_up_to_block(gm_u64_max(distinct_token_count(sizes, answers, mean), length));
     const uint64_t head = gm_u64_max(answers * mean, longest);
-    return (struct gm_grpo_shape){{.rows = (uint32_t)divide_up(answers, in_row),
+    return (struct gm_grpo_shape){{.rows = (uint32_t)gm_u64_divide_up(answers, in_row),
                                    .length = length,
                                    .head = round_up_to_block(gm_u64_min(head, distinct + answers)),
                                    .longest = (uint32_t)gm_u64_min(length, sizes->seq),

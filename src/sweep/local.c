@@ -41,11 +41,6 @@ struct sweep {
     uint64_t begin_ms; /* when the job started, or 0 once its first step is done */
 };
 
-static uint64_t now_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 static bool job_has_state(const struct sweep *sweep, const char *state)
 {
     return strcmp(gm_sweep_job_field_text(sweep->job, "state"), state) == 0;
@@ -153,7 +148,7 @@ static void step_progress_record(void *ctx, uint32_t step)
 {
     struct sweep *sweep = ctx;
     if (sweep->begin_ms != 0)
-        sweep->start_ms = gm_u64_max(sweep->start_ms, now_ms() - sweep->begin_ms);
+        sweep->start_ms = gm_u64_max(sweep->start_ms, gm_clock_monotonic_ms() - sweep->begin_ms);
     sweep->begin_ms = 0;
     (void)json_object_set_new(sweep->job, "step", json_integer(step));
     progress_report(sweep, sweep->index, step);
@@ -203,7 +198,7 @@ static enum gm_status job_train(struct sweep *sweep, struct gm_error *err)
     const bool was_done = job_has_state(sweep, "done") && gm_finished_run_exists(sweep->job_folder);
     if (!was_done)
         GM_TRY(state_set(sweep, "running", NULL, err));
-    sweep->begin_ms = now_ms();
+    sweep->begin_ms = gm_clock_monotonic_ms();
     why.status = gm_train_part_run(&call, &part, &why);
     if (why.status != GM_OK && why.status != GM_DIVERGED &&
         (was_done || !gm_sweep_failure_is_job_specific(why.status, &why))) {

@@ -56,11 +56,6 @@ struct sweep {
     json_t *told;
 };
 
-static uint64_t now_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 static const char *name_of(const struct job *job)
 {
     return gm_sweep_job_field_text(job->record, "name");
@@ -279,7 +274,7 @@ static enum gm_status job_submit(struct job *job, struct gm_error *err)
         (status == GM_BUSY || (status == GM_REFUSED && err->reason == GM_REASON_TOO_MANY_JOBS))) {
         gm_call_log(sweep->buyer->call, GM_LOG_INFO, "%s waits for its turn: %s", name_of(job),
                     err->text);
-        sweep->full_until_ms = now_ms() + PLACE_RETRY_MS;
+        sweep->full_until_ms = gm_clock_monotonic_ms() + PLACE_RETRY_MS;
         return GM_OK;
     }
     if (status == GM_OK && !gm_job_of_folder(job->folder, job->id))
@@ -431,7 +426,7 @@ static enum gm_status jobs_poll(struct sweep *sweep, unsigned phase, struct gm_e
 static enum gm_status jobs_run(struct sweep *sweep, struct gm_error *err)
 {
     for (struct job *next = sweep->jobs, *end = next + sweep->count;;) {
-        if (next < end && now_ms() >= sweep->full_until_ms) {
+        if (next < end && gm_clock_monotonic_ms() >= sweep->full_until_ms) {
             GM_TRY(job_submit(next, err));
             next += next->phase != JOB_PENDING;
         } else if (!gm_transfer_wait(&sweep->buyer->market.transfer,

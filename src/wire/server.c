@@ -36,11 +36,6 @@ struct gm_request {
     uint8_t plain[];
 };
 
-static uint64_t now_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 /* ---- replies in the clear ---- */
 
 static void reply_bare(struct gm_inbound *inbound, enum gm_frame_type type, uint64_t session,
@@ -85,7 +80,7 @@ static enum gm_status handshake_answer(struct gm_server *server, struct gm_bytes
     if (status == GM_OK) {
         struct gm_noise_session noise;
         gm_noise_split(&handshake, &noise);
-        *number = gm_session_table_add(&server->sessions, &noise, &peer, now_ms());
+        *number = gm_session_table_add(&server->sessions, &noise, &peer, gm_clock_monotonic_ms());
     }
     gm_noise_wipe(&handshake);
     gm_buf_fini(&payload);
@@ -190,8 +185,8 @@ static void data_receive(struct gm_server *server, struct gm_inbound *inbound,
         return;
     }
     enum gm_status status = gm_session_table_open(
-        &server->sessions, frame->session, frame->counter, frame->header, frame->payload, now_ms(),
-        request->plain, &request->peer, &request->protocol);
+        &server->sessions, frame->session, frame->counter, frame->header, frame->payload,
+        gm_clock_monotonic_ms(), request->plain, &request->peer, &request->protocol);
     if (status == GM_OK || status == GM_BUSY) {
         gm_inbound_admit(inbound);
         struct gm_bytes plain = {request->plain, frame->payload.size_bytes - GM_NOISE_TAG_BYTES};

@@ -355,7 +355,7 @@ Test(migrate_stored, workers_that_a_new_protocol_locks_out_lose_nothing)
 /* This is the control for the test above. */
 Test(migrate_stored, under_the_same_protocol_that_silence_costs_them)
 {
-    static const uint8_t number[] = {0xa1, 0, gm_protocol};
+    const uint8_t number[] = {0xa1, 0, (uint8_t)gm_protocol};
     const struct gm_entry entry = {.key.kind = GM_ENTRY_PROTOCOL, .value = {number, sizeof number}};
     sample_open(disputed);
     MUST(broker_start());

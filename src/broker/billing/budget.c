@@ -99,11 +99,6 @@ static bool price_exceeds_limit(const struct gm_broker *broker, const struct gm_
 
 /* ---- work that is done twice ---- */
 
-static uint64_t saturating_sub(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 static uint64_t steps_cost(const struct gm_broker *broker, const struct gm_broker_job *job,
                            uint32_t steps)
 {
@@ -141,7 +136,7 @@ static uint64_t redo_limit_nano(const struct gm_broker_job *job)
 
 uint64_t gm_broker_redo_left_nano(const struct gm_broker_job *job)
 {
-    return saturating_sub(redo_limit_nano(job), job->budget.redone_nano);
+    return gm_u64_saturating_sub(redo_limit_nano(job), job->budget.redone_nano);
 }
 
 /* Returns whether the owner has agreed to pay for a recheck beyond --redo. That holds for a
@@ -164,9 +159,9 @@ static bool recheck_exceeds_redo(const struct gm_broker *broker, const struct gm
 {
     if (!redo_limit_applies(job) || !job->loaded)
         return false;
-    const uint64_t begun =
-        saturating_sub(job->budget.spent_nano, gm_broker_kept_find(job, job->step)->spent_nano);
-    return saturating_sub(steps_cost(broker, job, gm_broker_recheck_steps(job)), begun) >
+    const uint64_t begun = gm_u64_saturating_sub(job->budget.spent_nano,
+                                                 gm_broker_kept_find(job, job->step)->spent_nano);
+    return gm_u64_saturating_sub(steps_cost(broker, job, gm_broker_recheck_steps(job)), begun) >
            gm_broker_redo_left_nano(job);
 }
 
@@ -190,12 +185,12 @@ static enum gm_status redo_cost_add(struct gm_broker *broker, struct gm_broker_j
                                     uint64_t nano)
 {
     struct gm_broker_budget *budget = &job->budget;
-    const uint64_t lost = saturating_sub(budget->redone_nano, budget->returned_nano);
+    const uint64_t lost = gm_u64_saturating_sub(budget->redone_nano, budget->returned_nano);
     job->dirty = true;
     budget->redone_nano += nano;
     job->recheck.approved_nano += recheck_is_approved(job) ? nano : 0;
     return gm_broker_stake_debt_add(
-        broker, job, saturating_sub(budget->redone_nano, budget->returned_nano) - lost);
+        broker, job, gm_u64_saturating_sub(budget->redone_nano, budget->returned_nano) - lost);
 }
 
 enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker_job *job,
@@ -219,8 +214,8 @@ enum gm_status gm_broker_discarded_work_charge(struct gm_broker *broker, struct 
 
 uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job)
 {
-    return saturating_sub(job->budget.spent_nano,
-                          job->budget.returned_nano + job->budget.repaid_nano);
+    return gm_u64_saturating_sub(job->budget.spent_nano,
+                                 job->budget.returned_nano + job->budget.repaid_nano);
 }
 
 /* Credits that reach the owner after the job's end allow no further work, but lower its cost. */
@@ -276,10 +271,10 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
     /* Pay that is reserved for waiting segments is for work from before the recheck, so --redo does
        not have to cover it. */
     const uint64_t aside = reserved_nano(broker, job);
-    return gm_u64_min(
-        saturating_sub(budget_left_nano(broker, job), aside),
-        saturating_sub(usable_budget_nano(broker, job),
-                       redo_limit_applies(job) ? aside - segments_reserved_nano(job, true) : 0));
+    return gm_u64_min(gm_u64_saturating_sub(budget_left_nano(broker, job), aside),
+                      gm_u64_saturating_sub(
+                          usable_budget_nano(broker, job),
+                          redo_limit_applies(job) ? aside - segments_reserved_nano(job, true) : 0));
 }
 
 /* Returns the operations of the shortest segment that would do a task of this kind, or 0 if the
@@ -387,7 +382,7 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
        reserved for it. */
     const uint64_t need = next_task_cost_nano(broker, job);
     const uint64_t held = segments_reserved_nano(job, true),
-                   there = saturating_sub(budget_left_nano(broker, job), held);
+                   there = gm_u64_saturating_sub(budget_left_nano(broker, job), held);
     const bool lacks = need != UINT64_MAX && need > gm_broker_spare_nano(broker, job) &&
                        reserved_nano(broker, job) == held;
     if (recheck_exceeds_redo(broker, job) || (lacks && need <= there)) {
@@ -450,7 +445,7 @@ enum gm_status gm_broker_trusted_work_charge(struct gm_broker *broker, struct gm
                                                         : gm_cost_trusted_flops(program),
                                  lease->price, &budget->rest);
     const uint64_t spare =
-        saturating_sub(usable_budget_nano(broker, job), open_leases_pay_nano(broker, job));
+        gm_u64_saturating_sub(usable_budget_nano(broker, job), open_leases_pay_nano(broker, job));
     nano = nano < spare ? nano : spare;
     GM_TRY(gm_broker_budget_spend(broker, job, nano));
     if (lease->role == GM_BROKER_REPLAY) {
@@ -471,8 +466,9 @@ enum gm_status gm_broker_trusted_work_charge(struct gm_broker *broker, struct gm
 uint64_t gm_broker_budget_shortfall_nano(const struct gm_broker *broker,
                                          const struct gm_broker_job *job)
 {
-    return saturating_sub(gm_u64_max(reserved_nano(broker, job), open_leases_pay_nano(broker, job)),
-                          budget_left_nano(broker, job));
+    return gm_u64_saturating_sub(
+        gm_u64_max(reserved_nano(broker, job), open_leases_pay_nano(broker, job)),
+        budget_left_nano(broker, job));
 }
 
 enum gm_status gm_broker_budget_post(struct gm_broker *broker, enum gm_posting_kind kind,
@@ -496,9 +492,9 @@ enum gm_status gm_broker_budget_close(struct gm_broker *broker, struct gm_broker
     const uint64_t kept = gm_broker_job_over(job)
                               ? segments_reserved_nano(job, false)
                               : reserved_nano(broker, job) + open_leases_pay_nano(broker, job);
-    const struct gm_posting_move move = {gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
-                                         gm_broker_account_free(broker, &job->owner),
-                                         saturating_sub(budget_left_nano(broker, job), kept)};
+    const struct gm_posting_move move = {
+        gm_account_make(GM_ACCOUNT_JOB, job->id.bytes), gm_broker_account_free(broker, &job->owner),
+        gm_u64_saturating_sub(budget_left_nano(broker, job), kept)};
     return gm_broker_budget_post(broker, GM_POSTING_REFUND, move, &job->id, refund_note(job));
 }
 

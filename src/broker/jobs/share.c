@@ -6,6 +6,7 @@
 
 #include <math.h>
 
+#include "base/mem.h"
 #include "broker/state/members.h"
 
 enum {
@@ -73,19 +74,14 @@ static double claim_weighted_usage(struct gm_broker_claim claim,
            fmin(weighted_usage(buyer, (double)claim.detour_flops), rival->usage.turn / 2);
 }
 
-static uint64_t saturating_add(uint64_t a, uint64_t b)
-{
-    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
-}
-
 bool gm_broker_claim_precedes(struct gm_broker_claim a, struct gm_broker_claim b)
 {
     if (a.job->buyer != b.job->buyer)
         return claim_weighted_usage(a, b.job->buyer) < claim_weighted_usage(b, a.job->buyer);
     if (a.job->priority != b.job->priority)
         return a.job->priority > b.job->priority;
-    return saturating_add(a.job->work, a.detour_flops) <
-           saturating_add(b.job->work, b.detour_flops);
+    return gm_u64_saturating_add(a.job->work, a.detour_flops) <
+           gm_u64_saturating_add(b.job->work, b.detour_flops);
 }
 
 bool gm_broker_job_precedes(const struct gm_broker_job *a, const struct gm_broker_job *b)
@@ -136,7 +132,7 @@ void gm_broker_share_charge(struct gm_broker *broker, struct gm_broker_job *job,
     lease->turn_per_flop = weighted_usage(buyer, 1);
     usage_add(buyer, (double)flops, (double)flops * lease->turn_per_flop,
               trains ? (double)flops : 0);
-    job->work = saturating_add(job->work, flops);
+    job->work = gm_u64_saturating_add(job->work, flops);
     job->dirty = true;
 }
 

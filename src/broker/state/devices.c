@@ -105,7 +105,7 @@ static const struct gm_schema_field device_fields[] = {
     DEVICE(5, figures.profiles, &gm_schema_uint),
     DEVICE(6, figures.memory_bytes, &gm_schema_uint),
     DEVICE(7, figures.host_memory_bytes, &gm_schema_uint),
-    DEVICE(8, figures.recomputes, &gm_schema_uint),
+    DEVICE(8, figures.unused, &gm_schema_uint),
     DEVICE(9, figures.price_min, &gm_schema_uint),
     GM_SCHEMA_END,
 };

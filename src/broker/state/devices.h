@@ -12,7 +12,8 @@ struct gm_broker_description {
     char name[GM_BROKER_DEVICE_NAME_SIZE];
     struct gm_broker_device_metrics {
         uint64_t flops_claimed, native;
-        uint64_t profiles, memory_bytes, host_memory_bytes, recomputes, price_min;
+        uint64_t profiles, memory_bytes, host_memory_bytes, price_min;
+        uint64_t unused; /* Stored records have this number. */
     } figures;
     uint64_t lora_step_us, qlora_step_us; /* These step times are not stored. */
     /* The worker's private datasets. The bytes are valid until the broker's next event. */

@@ -3,19 +3,15 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "base/os/clock.h"
-
-static uint64_t saturating_add(uint64_t a, uint64_t b)
-{
-    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
-}
 
 /* Releases up to `flops` of the amount that is held for one day. */
 static void day_release(struct gm_broker_escrow *escrow, uint32_t day, uint64_t flops)
 {
     uint64_t freed = flops < escrow->held[day] ? flops : escrow->held[day];
     escrow->held[day] -= freed;
-    escrow->released = saturating_add(escrow->released, freed);
+    escrow->released = gm_u64_saturating_add(escrow->released, freed);
 }
 
 /* Advances the daily buckets to the current day, and releases those that have aged out. A clock
@@ -38,8 +34,8 @@ static void daily_buckets_advance(struct gm_broker_escrow *escrow, uint64_t unix
 /* Returns all that was ever put in escrow, which only gm_broker_escrow_hold changes. */
 static uint64_t total(const struct gm_broker_escrow *escrow)
 {
-    return saturating_add(gm_broker_escrow_held(escrow),
-                          saturating_add(escrow->released, escrow->voided));
+    return gm_u64_saturating_add(gm_broker_escrow_held(escrow),
+                                 gm_u64_saturating_add(escrow->released, escrow->voided));
 }
 
 void gm_broker_escrow_postpone(struct gm_broker_escrow *escrow, uint64_t unix_ms)
@@ -53,7 +49,7 @@ void gm_broker_escrow_postpone(struct gm_broker_escrow *escrow, uint64_t unix_ms
         const uint64_t oldest = escrow->held[last];
         memmove(escrow->held + 1, escrow->held, last * sizeof(uint64_t));
         memmove(escrow->largest + 1, escrow->largest, last * sizeof(uint64_t));
-        escrow->held[last] = saturating_add(escrow->held[last], oldest);
+        escrow->held[last] = gm_u64_saturating_add(escrow->held[last], oldest);
         escrow->held[0] = 0;
         escrow->largest[0] = 0;
     }
@@ -64,7 +60,7 @@ uint64_t gm_broker_escrow_held(const struct gm_broker_escrow *escrow)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < GM_BROKER_HELD_DAYS; i++)
-        sum = saturating_add(sum, escrow->held[i]);
+        sum = gm_u64_saturating_add(sum, escrow->held[i]);
     return sum;
 }
 
@@ -72,8 +68,8 @@ void gm_broker_escrow_hold(struct gm_broker_escrow *escrow, uint64_t flops, uint
 {
     const uint64_t before = total(escrow);
     daily_buckets_advance(escrow, unix_ms);
-    escrow->held[0] = saturating_add(escrow->held[0], flops);
-    assert(total(escrow) == saturating_add(before, flops));
+    escrow->held[0] = gm_u64_saturating_add(escrow->held[0], flops);
+    assert(total(escrow) == gm_u64_saturating_add(before, flops));
     if (flops > escrow->largest[0])
         escrow->largest[0] = flops;
 }
@@ -104,7 +100,7 @@ void gm_broker_escrow_release(struct gm_broker_escrow *escrow, uint64_t unix_ms)
 void gm_broker_escrow_void(struct gm_broker_escrow *escrow)
 {
     const uint64_t before = total(escrow);
-    escrow->voided = saturating_add(escrow->voided, gm_broker_escrow_held(escrow));
+    escrow->voided = gm_u64_saturating_add(escrow->voided, gm_broker_escrow_held(escrow));
     memset(escrow->held, 0, sizeof escrow->held);
     assert(total(escrow) == before);
 }

@@ -22,8 +22,7 @@ struct gm_broker_mail {
     /* In a BAN message the reason, and in a MEMBER message the entry's value. */
     struct gm_bytes why;
     /* In a GIVE message, the id by which the receiver credits each transfer only once. A resent
-       transfer has its amount in `repeated_nano` instead of `nano`, so that releases without such
-       ids take it for an empty one. */
+       transfer has its amount in `repeated_nano` instead of `nano`, and answers no open request. */
     struct gm_broker_id transfer;
     uint64_t repeated_nano;
 };
@@ -33,8 +32,8 @@ enum gm_status gm_broker_mail_send(struct gm_broker *broker, uint32_t partition,
                                    const struct gm_broker_mail *mail) GM_MUST_USE;
 enum gm_status gm_broker_mail_put(struct gm_broker_out *out, uint32_t partition, uint64_t number,
                                   const struct gm_broker_mail *mail) GM_MUST_USE;
-/* Returns whether the message has a transfer id. Empty transfers and those from earlier releases
-   have none. */
+/* Returns whether the message has a transfer id. Empty transfers have none, and stored ones may
+ * lack it. */
 bool gm_broker_mail_has_id(const struct gm_broker_mail *mail);
 /* Rewrites a message that may already have arrived, so that it is safe to send again. Returns false
    if it should not be resent. */

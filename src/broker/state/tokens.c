@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "trust/audit_seed.h"
 #include "trust/cbor/record.h"
@@ -14,11 +15,6 @@
 #include "trust/token/token_lease.h"
 #include "trust/token/token_receipt.h"
 #include "trust/token/token_verdict.h"
-
-static struct gm_bytes view(const struct gm_broker_text *text)
-{
-    return (struct gm_bytes){text->data, text->size_bytes};
-}
 
 /* Keeps what a signer appended, when it did. */
 static enum gm_status keep(enum gm_status status, struct gm_buf *token, struct gm_broker_text *out)
@@ -55,7 +51,7 @@ enum gm_status gm_broker_sign_lease(struct gm_broker *broker, const struct gm_br
         .deadline_unix_ms = lease->granted_unix_ms + lease->length_ms,
     };
     if (token.price != 0)
-        token.terms = gm_token_hash(view(&broker->ledger.book.terms));
+        token.terms = gm_token_hash(gm_broker_text_view(&broker->ledger.book.terms));
     snprintf(token.profile, sizeof token.profile, "%s", gm_profile_name(work->profile));
     memcpy(token.nonce, lease->nonce, sizeof token.nonce);
     memcpy(token.job, lease->job.bytes, GM_ID_BYTES);
@@ -179,7 +175,7 @@ enum gm_status gm_broker_sign_challenge(struct gm_broker *broker, struct gm_brok
     struct gm_challenge_token token = {
         .worker = gm_key_thumbprint(&lease->key),
         .issued_s = broker->event->now.unix_ms / 1000,
-        .attestation = gm_token_hash(view(&lease->attestation)),
+        .attestation = gm_token_hash(gm_broker_text_view(&lease->attestation)),
         .samples = samples,
         .kind = kind,
         .draw = kind == GM_CHALLENGE_ELEMENTS ? GM_CHALLENGE_BY_COST : GM_CHALLENGE_NEWEST,
@@ -200,7 +196,7 @@ enum gm_status gm_broker_check_answer(const struct gm_broker *broker,
 {
     struct gm_answer_token said;
     GM_TRY(gm_answer_token_open(&said, token, err));
-    struct gm_hash challenge = gm_token_hash(view(&lease->challenge));
+    struct gm_hash challenge = gm_token_hash(gm_broker_text_view(&lease->challenge));
     if (!gm_key_public_equal(&said.worker, &lease->key))
         return gm_error_set(err, GM_UNTRUSTED, "answer: signed by another key");
     if (memcmp(said.lease, lease->id.bytes, GM_ID_BYTES) != 0)
@@ -227,7 +223,7 @@ static enum gm_status receipt_sign(struct gm_broker *broker, const struct gm_bro
     struct gm_receipt_token token = {
         .worker = gm_key_thumbprint(&lease->key),
         .issued_s = now->unix_ms / 1000,
-        .attestation = gm_token_hash(view(statement)),
+        .attestation = gm_token_hash(gm_broker_text_view(statement)),
         .has_t0 = lease->granted_here,
         .t0_ns = lease->granted_here ? (uint64_t)lease->granted_mono_ms * 1000000 : 0,
         .t1_ns = now->mono_ms * 1000000,
@@ -278,7 +274,7 @@ enum gm_status gm_broker_sign_verdict(struct gm_broker *broker, struct gm_broker
     struct gm_verdict_token token = {
         .worker = gm_key_thumbprint(&lease->key),
         .issued_s = broker->event->now.unix_ms / 1000,
-        .attestation = gm_token_hash(view(&lease->attestation)),
+        .attestation = gm_token_hash(gm_broker_text_view(&lease->attestation)),
         .finding = finding_of(broker, lease),
         .has_challenge = lease->challenge.size_bytes != 0,
         .has_answer = lease->answer.size_bytes != 0,
@@ -286,9 +282,9 @@ enum gm_status gm_broker_sign_verdict(struct gm_broker *broker, struct gm_broker
         .recall_ns = recall_ns(lease),
     };
     if (token.has_challenge)
-        token.challenge = gm_token_hash(view(&lease->challenge));
+        token.challenge = gm_token_hash(gm_broker_text_view(&lease->challenge));
     if (token.has_answer)
-        token.answer = gm_token_hash(view(&lease->answer));
+        token.answer = gm_token_hash(gm_broker_text_view(&lease->answer));
     memcpy(token.lease, lease->id.bytes, GM_ID_BYTES);
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_TOKEN_BYTES_MAX);

@@ -2,17 +2,13 @@
 
 #include <math.h>
 
+#include "base/mem.h"
 #include "base/os/clock.h"
 #include "broker/state/escrow.h"
 #include "broker/state/table.h"
 #include "rules/audit.h"
 
 enum { WEIGHT_DAYS = 91 }; /* without work, after which nothing is left of it */
-
-static uint64_t add(uint64_t a, uint64_t b)
-{
-    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
-}
 
 uint32_t gm_broker_replica_ppm(const struct gm_broker *broker, const struct gm_broker_job *job,
                                const struct gm_key_public *key, uint64_t flops)
@@ -35,7 +31,7 @@ uint32_t gm_broker_owed_ppm(const struct gm_broker *broker, const struct gm_brok
 
 void gm_broker_trust_add(struct gm_broker_worker *worker, uint64_t flops)
 {
-    worker->verified_flops = add(worker->verified_flops, flops);
+    worker->verified_flops = gm_u64_saturating_add(worker->verified_flops, flops);
     gm_broker_mark_set(&worker->mark);
 }
 

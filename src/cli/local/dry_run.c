@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json/json_get.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "base/utf8.h"
@@ -14,16 +15,6 @@
 
 enum { SPANS_SHOWN = 12, HEAD_CHARS = 240, TAIL_CHARS = 120, BAR_CHARS = 30 };
 enum { INDENT = 11, ESCAPE_CHARS = 16 };
-
-static uint64_t u64_field(const json_t *object, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
-static bool is_set(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
 
 /* ---- samples ---- */
 
@@ -105,22 +96,22 @@ static void sample_print(const json_t *sample)
     size_t i;
     json_array_foreach(spans, i, span)
     {
-        tokens += u64_field(span, "tokens");
-        targets += is_set(span, "learned") ? u64_field(span, "tokens") : 0;
+        tokens += gm_json_count_get(span, "tokens");
+        targets += gm_json_flag_get(span, "learned") ? gm_json_count_get(span, "tokens") : 0;
     }
     if (json_object_get(sample, "index") != NULL)
-        (void)printf("prompt %" PRIu64 ": %" PRIu64 " tokens\n", u64_field(sample, "index"),
+        (void)printf("prompt %" PRIu64 ": %" PRIu64 " tokens\n", gm_json_count_get(sample, "index"),
                      tokens);
     else
         (void)printf("sample %" PRIu64 "%s%s: %" PRIu64 " tokens, %" PRIu64 " of them learned\n",
-                     u64_field(sample, "sample"), side != NULL ? ", " : "",
+                     gm_json_count_get(sample, "sample"), side != NULL ? ", " : "",
                      side != NULL ? side : "", tokens, targets);
     json_array_foreach(spans, i, span)
     {
         struct gm_buf room;
         const struct gm_bytes text = span_bytes(span, &room);
         if (i < SPANS_SHOWN / 2 || i >= SPANS_SHOWN / 2 + left_out)
-            span_print(is_set(span, "learned"), text);
+            span_print(gm_json_flag_get(span, "learned"), text);
         else if (i == SPANS_SHOWN / 2)
             (void)printf("  (%zu more spans)\n", left_out);
         gm_buf_fini(&room);
@@ -139,15 +130,17 @@ static void lengths_print(const json_t *bins, const char *unit)
     memset(bar, '#', sizeof bar);
     json_array_foreach(bins, i, bin)
     {
-        fullest = u64_field(bin, "documents") > fullest ? u64_field(bin, "documents") : fullest;
+        fullest = gm_json_count_get(bin, "documents") > fullest
+                      ? gm_json_count_get(bin, "documents")
+                      : fullest;
     }
     (void)printf("%20s  %9s\n", "length in tokens", unit);
     json_array_foreach(bins, i, bin)
     {
-        const uint64_t count = u64_field(bin, "documents");
+        const uint64_t count = gm_json_count_get(bin, "documents");
         const int size = (int)((count * BAR_CHARS + fullest - 1) / fullest);
-        (void)snprintf(range, sizeof range, "%" PRIu64 " to %" PRIu64, u64_field(bin, "min"),
-                       u64_field(bin, "max"));
+        (void)snprintf(range, sizeof range, "%" PRIu64 " to %" PRIu64,
+                       gm_json_count_get(bin, "min"), gm_json_count_get(bin, "max"));
         (void)printf("%20s  %9" PRIu64 "%s%.*s\n", range, count, size > 0 ? "  " : "", size, bar);
     }
     (void)putchar('\n');
@@ -156,7 +149,7 @@ static void lengths_print(const json_t *bins, const char *unit)
 static void data_print(const json_t *data, bool prompts)
 {
     const json_t *samples = json_object_get(data, "samples");
-    const uint64_t documents = u64_field(data, "documents");
+    const uint64_t documents = gm_json_count_get(data, "documents");
     (void)putchar('\n');
     for (size_t i = 0; i < json_array_size(samples); i++)
         sample_print(json_array_get(samples, i));
@@ -164,55 +157,57 @@ static void data_print(const json_t *data, bool prompts)
     if (prompts) {
         (void)printf("prompts      %" PRIu64 " for training, %" PRIu64 " for validation, %" PRIu64
                      " skipped as too long\n",
-                     u64_field(data, "training_samples"), u64_field(data, "validation_samples"),
-                     u64_field(data, "dropped"));
+                     gm_json_count_get(data, "training_samples"),
+                     gm_json_count_get(data, "validation_samples"),
+                     gm_json_count_get(data, "dropped"));
         return;
     }
     (void)printf("truncated    %" PRIu64 " of %" PRIu64 " document%s, %" PRIu64
                  " without the end mark\n",
-                 u64_field(data, "truncated"), documents, gm_text_s(documents),
-                 u64_field(data, "end_mark_cut"));
+                 gm_json_count_get(data, "truncated"), documents, gm_text_s(documents),
+                 gm_json_count_get(data, "end_mark_cut"));
     (void)printf("dropped      %" PRIu64 " with too long a prompt, %" PRIu64
                  " with nothing to learn\n",
-                 u64_field(data, "dropped"), u64_field(data, "empty"));
+                 gm_json_count_get(data, "dropped"), gm_json_count_get(data, "empty"));
 }
 
 static void report_print(const json_t *report)
 {
     char peak[GM_TEXT_SIZE_CHARS], limit[GM_TEXT_SIZE_CHARS], least[GM_SIZE_OPTION_CHARS];
     const json_t *mean = json_object_get(json_object_get(report, "packed"), "batch");
-    const uint64_t batch =
-        mean != NULL ? (uint64_t)llround(json_number_value(mean)) : u64_field(report, "batch");
-    const uint64_t shards = u64_field(report, "shards");
+    const uint64_t batch = mean != NULL ? (uint64_t)llround(json_number_value(mean))
+                                        : gm_json_count_get(report, "batch");
+    const uint64_t shards = gm_json_count_get(report, "shards");
     const double flops = json_number_value(json_object_get(report, "flops"));
     if (json_object_get(report, "data") != NULL)
         data_print(json_object_get(report, "data"), json_object_get(report, "columns") != NULL);
-    (void)gm_size_option_format(least, u64_field(report, "least_bytes"));
-    if (u64_field(report, "replicas") > 0)
+    (void)gm_size_option_format(least, gm_json_count_get(report, "least_bytes"));
+    if (gm_json_count_get(report, "replicas") > 0)
         (void)printf("rounds       %" PRIu64 ", on %" PRIu64
                      " replicas\nsteps        up to %" PRIu64 " in a round",
-                     u64_field(report, "steps"), u64_field(report, "replicas"),
-                     u64_field(report, "inner_steps"));
+                     gm_json_count_get(report, "steps"), gm_json_count_get(report, "replicas"),
+                     gm_json_count_get(report, "inner_steps"));
     else
-        (void)printf("steps        %" PRIu64, u64_field(report, "steps"));
+        (void)printf("steps        %" PRIu64, gm_json_count_get(report, "steps"));
     (void)printf(", each of %" PRIu64 " %s%s in %" PRIu64 " shard%s\n", batch,
-                 is_set(report, "packing") ? "row" : "sample", gm_text_s(batch), shards,
+                 gm_json_flag_get(report, "packing") ? "row" : "sample", gm_text_s(batch), shards,
                  gm_text_s(shards));
     if (mean != NULL)
         (void)printf("tokens       %" PRIu64 " without padding, at most %" PRIu64 " in a sample\n",
-                     u64_field(report, "real_tokens"), u64_field(report, "seq"));
-    else if (u64_field(report, "seq") > 0)
+                     gm_json_count_get(report, "real_tokens"), gm_json_count_get(report, "seq"));
+    else if (gm_json_count_get(report, "seq") > 0)
         (void)printf("tokens       %" PRIu64 ", %" PRIu64 " in a sample\n",
-                     u64_field(report, "tokens"), u64_field(report, "seq"));
+                     gm_json_count_get(report, "tokens"), gm_json_count_get(report, "seq"));
     const bool large = flops >= 1e15;
     (void)printf("operations   %.4g %s, and %.1f %% more for recomputation\n",
                  flops / (large ? 1e15 : 1e12), large ? "PFLOP" : "TFLOP",
                  100 * json_number_value(json_object_get(report, "recompute_share")));
     (void)printf("peak memory  %s of %s; the least that the job runs in is %s\n",
-                 gm_text_from_size(peak, u64_field(report, "peak_bytes")),
-                 gm_text_from_size(limit, u64_field(report, "limit_bytes")), least);
-    if (u64_field(report, "host_bytes") > 0)
-        (void)printf("host memory  %s\n", gm_text_from_size(peak, u64_field(report, "host_bytes")));
+                 gm_text_from_size(peak, gm_json_count_get(report, "peak_bytes")),
+                 gm_text_from_size(limit, gm_json_count_get(report, "limit_bytes")), least);
+    if (gm_json_count_get(report, "host_bytes") > 0)
+        (void)printf("host memory  %s\n",
+                     gm_text_from_size(peak, gm_json_count_get(report, "host_bytes")));
 }
 
 /* ---- the report as JSON ---- */
@@ -260,23 +255,25 @@ static void data_print_json(json_t *value) /* NOLINT(misc-no-recursion): five le
 
 static void report_print_json(const json_t *report)
 {
-    (void)printf("{\"event\":\"dry_run\",\"profile\":\"%s\",\"steps\":%" PRIu64
-                 ",\"tokens\":%" PRIu64 ",\"flops\":%.9g,\"fits\":%s,\"peak_bytes\":%" PRIu64
-                 ",\"limit_bytes\":%" PRIu64 ",\"least_bytes\":%" PRIu64 ",\"host_bytes\":%" PRIu64
-                 ",\"recompute_share\":%.6g",
-                 json_string_value(json_object_get(report, "profile")), u64_field(report, "steps"),
-                 u64_field(report, "tokens"), json_number_value(json_object_get(report, "flops")),
-                 is_set(report, "fits") ? "true" : "false", u64_field(report, "peak_bytes"),
-                 u64_field(report, "limit_bytes"), u64_field(report, "least_bytes"),
-                 u64_field(report, "host_bytes"),
-                 json_number_value(json_object_get(report, "recompute_share")));
-    if (u64_field(report, "replicas") > 0)
+    (void)printf(
+        "{\"event\":\"dry_run\",\"profile\":\"%s\",\"steps\":%" PRIu64 ",\"tokens\":%" PRIu64
+        ",\"flops\":%.9g,\"fits\":%s,\"peak_bytes\":%" PRIu64 ",\"limit_bytes\":%" PRIu64
+        ",\"least_bytes\":%" PRIu64 ",\"host_bytes\":%" PRIu64 ",\"recompute_share\":%.6g",
+        json_string_value(json_object_get(report, "profile")), gm_json_count_get(report, "steps"),
+        gm_json_count_get(report, "tokens"), json_number_value(json_object_get(report, "flops")),
+        gm_json_flag_get(report, "fits") ? "true" : "false",
+        gm_json_count_get(report, "peak_bytes"), gm_json_count_get(report, "limit_bytes"),
+        gm_json_count_get(report, "least_bytes"), gm_json_count_get(report, "host_bytes"),
+        json_number_value(json_object_get(report, "recompute_share")));
+    if (gm_json_count_get(report, "replicas") > 0)
         (void)printf(",\"replicas\":%" PRIu64 ",\"inner_steps\":%" PRIu64,
-                     u64_field(report, "replicas"), u64_field(report, "inner_steps"));
-    if (u64_field(report, "sampling_bytes") > 0)
-        (void)printf(",\"sampling_bytes\":%" PRIu64, u64_field(report, "sampling_bytes"));
+                     gm_json_count_get(report, "replicas"),
+                     gm_json_count_get(report, "inner_steps"));
+    if (gm_json_count_get(report, "sampling_bytes") > 0)
+        (void)printf(",\"sampling_bytes\":%" PRIu64, gm_json_count_get(report, "sampling_bytes"));
     if (json_object_get(report, "packed") != NULL) {
-        (void)printf(",\"real_tokens\":%" PRIu64 ",\"packed\":", u64_field(report, "real_tokens"));
+        (void)printf(",\"real_tokens\":%" PRIu64 ",\"packed\":",
+                     gm_json_count_get(report, "real_tokens"));
         data_print_json(json_object_get(report, "packed"));
     }
     if (json_object_get(report, "data") != NULL) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/market_options.h"
+#include "base/json/json_get.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/buyer/broker_call.h"
@@ -11,19 +12,13 @@
 
 enum { CELL_SIZE = 2 * GM_MEMBER_GROUPS_SIZE };
 
-static const char *text_of(const json_t *row, const char *field)
-{
-    const char *text = json_string_value(json_object_get(row, field));
-    return text == NULL ? "" : text;
-}
-
 /* Formats a row's field for the table, where "-" stands for nothing or for the broker's default. */
 static const char *cell_of(const json_t *row, const char *field, char out[static CELL_SIZE])
 {
     const json_t *value = json_object_get(row, field);
     const uint64_t number = (uint64_t)json_integer_value(value);
     (void)snprintf(out, CELL_SIZE, "%.*s", strcmp(field, "key") == 0 ? 16 : CELL_SIZE - 1,
-                   text_of(row, field));
+                   gm_json_text_get(row, field));
     for (size_t i = 0; i < json_array_size(value); i++) {
         const char *item = json_string_value(json_array_get(value, i));
         const size_t size = strlen(out);

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text_view.h"
 #include "base/warnings.h"
 
 /* Returns whether `c` separates words. Non-ASCII bytes do, since mail programs replace quotation
@@ -26,11 +27,6 @@ static bool next_word_read(const char **at, char word[static GM_ADDRESSES_CHARS]
     return word[0] != '\0';
 }
 
-static bool starts_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
-
 enum gm_status gm_join_line_parse(const char *line, struct gm_join_line *out, struct gm_error *err)
 {
     char word[GM_ADDRESSES_CHARS], hex[GM_KEY_HEX_SIZE] = "";
@@ -42,11 +38,11 @@ enum gm_status gm_join_line_parse(const char *line, struct gm_join_line *out, st
             memcpy(hex, word, sizeof hex);
         if (invited && gm_hex_decode(bytes, GM_ID_BYTES, word))
             memcpy(out->invitation, word, sizeof out->invitation);
-        if (starts_with(word, "tcp://") || gm_address_is_websocket(word))
+        if (gm_text_starts_with(word, "tcp://") || gm_address_is_websocket(word))
             memcpy(out->address, word, strlen(word) + 1);
         invited |= out->address[0] != '\0' && strcmp(word, "invitation") == 0;
     }
-    if (hex[0] == '\0' && starts_with(line, "\xff\xfe"))
+    if (hex[0] == '\0' && gm_text_starts_with(line, "\xff\xfe"))
         return gm_error_set(
             err, GM_USAGE,
             "the line is UTF-16, as Windows PowerShell's > writes it, so save it as UTF-8");
@@ -57,8 +53,9 @@ enum gm_status gm_join_line_parse(const char *line, struct gm_join_line *out, st
         return gm_error_set(err, GM_USAGE,
                             "the invitation's code is not %d hex digits: was the line cut off?",
                             2 * GM_ID_BYTES);
-    if (starts_with(out->address, "tcp://0.0.0.0:") || starts_with(out->address, "tcp://*:") ||
-        starts_with(out->address, "tcp://[::]:"))
+    if (gm_text_starts_with(out->address, "tcp://0.0.0.0:") ||
+        gm_text_starts_with(out->address, "tcp://*:") ||
+        gm_text_starts_with(out->address, "tcp://[::]:"))
         return gm_error_set(err, GM_USAGE,
                             "%.200s is a wildcard address: replace it with the broker's host name",
                             out->address);

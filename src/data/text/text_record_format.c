@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "base/text_view.h"
 #include "data/text/text_record_columns.h"
 #include "data/text/text_record_messages.h"
 #include "data/text/text_record_prompt.h"
@@ -123,25 +124,20 @@ static json_t *strings_join(const struct gm_bytes *parts, size_t count)
     return joined;
 }
 
-static struct gm_bytes string_bytes(const char *text)
-{
-    return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
-}
-
 /* Builds the prompt. A model without a chat template gets Stanford Alpaca's, which it expects. */
 static json_t *alpaca_question(struct gm_bytes instruction, struct gm_bytes input, bool chat)
 {
     const bool more = input.size_bytes > 0;
-    const struct gm_bytes plain[] = {instruction, string_bytes(more ? "\n\n" : ""), input};
+    const struct gm_bytes plain[] = {instruction, gm_text_view(more ? "\n\n" : ""), input};
     const struct gm_bytes stanford[] = {
-        string_bytes("Below is an instruction that describes a task"),
-        string_bytes(more ? ", paired with an input that provides further context" : ""),
-        string_bytes(". Write a response that appropriately completes the request.\n\n"
+        gm_text_view("Below is an instruction that describes a task"),
+        gm_text_view(more ? ", paired with an input that provides further context" : ""),
+        gm_text_view(". Write a response that appropriately completes the request.\n\n"
                      "### Instruction:\n"),
         instruction,
-        string_bytes(more ? "\n\n### Input:\n" : ""),
+        gm_text_view(more ? "\n\n### Input:\n" : ""),
         input,
-        string_bytes("\n\n### Response:\n")};
+        gm_text_view("\n\n### Response:\n")};
     return chat ? strings_join(plain, sizeof plain / sizeof *plain)
                 : strings_join(stanford, sizeof stanford / sizeof *stanford);
 }

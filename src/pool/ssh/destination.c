@@ -6,6 +6,7 @@
 
 #include "base/plain_text.h"
 #include "base/text.h"
+#include "base/text_view.h"
 
 #define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 #define BLANKS       " \t\r\n"
@@ -13,11 +14,6 @@
 
 /* These are the option letters of ssh(1): SWITCHES take no value, and VALUED take one. */
 static const char SWITCHES[] = "1246AaCfGgKkMNnqsTtVvXxYy", VALUED[] = "BbcDEeFIiJLlmOoPpQRSWw";
-
-static bool starts_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
 
 /* ---- checking the fields of a destination ---- */
 
@@ -67,7 +63,7 @@ static bool is_port(const char *value)
 static bool login_has_port(const char *login)
 {
     const char *colon = strrchr(login, ':');
-    return starts_with(login, URI) && is_port(colon + 1);
+    return gm_text_starts_with(login, URI) && is_port(colon + 1);
 }
 
 /* Parses a login and its optional folder. In an ssh:// URI the folder is the path; after any other
@@ -75,7 +71,7 @@ static bool login_has_port(const char *login)
 static enum gm_status login_parse(struct gm_ssh_destination *out, const char *word,
                                   struct gm_error *err)
 {
-    const bool is_uri = starts_with(word, URI);
+    const bool is_uri = gm_text_starts_with(word, URI);
     const char *end = is_uri ? strchr(word + strlen(URI), '/') : strstr(word, ":/");
     const size_t length = end != NULL ? (size_t)(end - word) : strlen(word);
     const char *folder = end != NULL ? end + !is_uri : "/";
@@ -119,7 +115,7 @@ static enum gm_status word_next(struct command *command, struct gm_error *err)
     const char *at = command->rest + strspn(command->rest, BLANKS);
     size_t length = 0;
     char quote = '\0';
-    while (starts_with(at, "\\\n"))
+    while (gm_text_starts_with(at, "\\\n"))
         at += 1 + strspn(at + 1, BLANKS);
     command->has_word = *at != '\0';
     for (; *at != '\0' && (quote != '\0' || strchr(BLANKS, *at) == NULL); at++) {
@@ -130,7 +126,7 @@ static enum gm_status word_next(struct command *command, struct gm_error *err)
         else if (quote == '\0' && strchr(";&|<>()`", *at) != NULL)
             return gm_error_set(err, GM_USAGE, "expected one ssh command, without a shell's %c",
                                 *at);
-        else if (quote != '\'' && starts_with(at, "\\\n"))
+        else if (quote != '\'' && gm_text_starts_with(at, "\\\n"))
             at++;
         else if (*at == '\\' && at[1] != '\0' &&
                  (quote == '\0' || (quote == '"' && strchr("\"\\$`", at[1]) != NULL)))
@@ -151,7 +147,7 @@ static enum gm_status option_value_store(struct command *command, char letter, c
     struct gm_ssh_destination *out = command->out;
     const char option[] = {'-', letter, '\0'};
     const char *below_home =
-        letter == 'i' && starts_with(value, "$HOME/") ? strchr(value, '/') : NULL;
+        letter == 'i' && gm_text_starts_with(value, "$HOME/") ? strchr(value, '/') : NULL;
     const struct {
         char letter, *field;
         bool (*is_valid)(const char *);
@@ -242,7 +238,7 @@ enum gm_status gm_ssh_destination_parse(const char *text, struct gm_ssh_destinat
 {
     /* Text copied from a web page may include the shell's "$" prompt. */
     const char *start = text + strspn(text, BLANKS "$");
-    const bool is_command = starts_with(start, "ssh ") && strlen(text) < GM_SSH_TEXT_CHARS;
+    const bool is_command = gm_text_starts_with(start, "ssh ") && strlen(text) < GM_SSH_TEXT_CHARS;
     struct command command = {.rest = is_command ? start + strlen("ssh ") : NULL, .out = out};
     *out = (struct gm_ssh_destination){.login = ""};
     if ((is_command ? ssh_command_parse(&command, err) : login_parse(out, text, err)) != GM_OK) {
@@ -283,7 +279,8 @@ const char *gm_ssh_destination_text(const struct gm_ssh_destination *destination
 {
     const char *words[GM_SSH_DESTINATION_WORDS];
     const size_t count = gm_ssh_destination_argv(destination, words) - 2;
-    const bool has_colon = destination->folder[0] != '\0' && !starts_with(destination->login, URI);
+    const bool has_colon =
+        destination->folder[0] != '\0' && !gm_text_starts_with(destination->login, URI);
     (void)snprintf(out, GM_SSH_TEXT_CHARS, "%s", count > 0 ? "ssh " : "");
     for (size_t i = 0; i < count; i++) {
         const char *quote = strpbrk(words[i], " ;&|<>()") != NULL ? "\"" : "";

@@ -19,11 +19,6 @@ enum {
     SOCKET_SUFFIX_CHARS = 17, /* ssh first creates its socket under a name this much longer. */
 };
 
-static uint64_t now_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 static enum gm_status stop_check(const struct gm_ssh_link *link, struct gm_error *err)
 {
     return atomic_load(link->stop) ? gm_error_set(err, GM_CANCELLED, "stopped") : GM_OK;
@@ -41,17 +36,17 @@ static enum gm_status process_await(struct gm_ssh_link *link, struct gm_ssh_proc
                                     struct gm_error *err)
 {
     size_t left_bytes = process->input.size_bytes;
-    uint64_t moved_ms = now_ms();
+    uint64_t moved_ms = gm_clock_monotonic_ms();
     do {
         GM_TRY(stop_check(link, err));
         if (link->master.is_open)
             GM_TRY(gm_ssh_link_check(link, err));
         if (process->input.size_bytes < left_bytes)
-            moved_ms = now_ms();
+            moved_ms = gm_clock_monotonic_ms();
         left_bytes = process->input.size_bytes;
         if (left_bytes == 0)
             gm_child_input_close(&process->child);
-        if (now_ms() > moved_ms + patience_ms)
+        if (gm_clock_monotonic_ms() > moved_ms + patience_ms)
             return gm_error_set(err, GM_TIMEOUT, "a command got no answer for %u s",
                                 (unsigned)(patience_ms / 1000));
     } while (gm_ssh_process_step(process, GM_SSH_POLL_MS, take, ctx));
@@ -271,12 +266,12 @@ static void login_output_line_handle(void *ctx, const char *line)
 static enum gm_status login_await(struct login *login, struct gm_error *err)
 {
     struct gm_ssh_link *link = login->link;
-    const uint64_t begun_ms = now_ms();
+    const uint64_t begun_ms = gm_clock_monotonic_ms();
     while (gm_ssh_process_step(&link->master, GM_SSH_POLL_MS, login_output_line_handle, login)) {
         GM_TRY(stop_check(link, err));
         if (gm_path_exists(link->socket))
             return GM_OK;
-        if (login->show == NULL && now_ms() > begun_ms + LOGIN_MS)
+        if (login->show == NULL && gm_clock_monotonic_ms() > begun_ms + LOGIN_MS)
             return gm_error_set(err, GM_TIMEOUT, "cannot log in: there is no answer");
     }
     char advice[GM_ERROR_TEXT_SIZE] = "";

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "model/adapter.h"
 #include "model/programs/train_programs.h"
+#include "rollout/decode_program.h"
 #include "train/generate/late_merge.h"
 #include "train/result/result_job.h"
 
@@ -23,11 +24,6 @@ static enum gm_status no_memory(struct gm_error *err)
 static uint32_t kept_count(const struct gm_writer *writer)
 {
     return 2 * writer->model->kept_count;
-}
-
-static bool has_state(const struct gm_model *model)
-{
-    return memchr(model->stateful, true, model->kept_count) != NULL;
 }
 
 static uint64_t bytes_of(enum gm_dtype dtype, uint64_t count)
@@ -408,7 +404,7 @@ static enum gm_status logits_make(struct gm_writer *writer, const uint32_t *toke
     uint32_t same = 0;
     while (same < writer->known_count && same + 1 < count && writer->known[same] == tokens[same])
         same++;
-    const bool stateful = has_state(writer->model);
+    const bool stateful = gm_decode_is_recurrent(writer->model);
     if (same < writer->known_count)
         writer->known_count = stateful ? 0 : same; /* a state cannot go back */
     GM_TRY(room_make(writer, count, err));

@@ -12,16 +12,12 @@ static enum gm_status program_read(void *store, const struct gm_hash *name, stru
     return gm_blob_store_read(store, name, 0, room, size_bytes, err);
 }
 
-static enum gm_status blob_read(void *store, const struct gm_hash *root, uint64_t offset_bytes,
-                                void *out, uint64_t size_bytes, struct gm_error *err)
-{
-    return gm_blob_store_read(store, root, offset_bytes, out, size_bytes, err);
-}
-
 struct gm_task_source gm_local_task_source(const struct gm_composed *composed)
 {
-    return (struct gm_task_source){
-        .ctx = composed->store, .program = program_read, .read = blob_read, .data = blob_read};
+    return (struct gm_task_source){.ctx = composed->store,
+                                   .program = program_read,
+                                   .read = gm_blob_store_reader,
+                                   .data = gm_blob_store_reader};
 }
 
 enum gm_status gm_local_executor_new(const struct gm_composed *composed, struct gm_device *device,

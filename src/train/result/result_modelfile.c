@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text_view.h"
 #include "model/adapter.h"
 #include "text/chat_defaults.h"
 #include "text/chat_json.h"
@@ -28,11 +29,6 @@ static const char *const heads[GM_MODELFILE_FORM_COUNT] = {
                    "FROM .\n",
     [GM_MODELFILE_GGUF] = FIRST_LINE "FROM ./model.gguf\n"};
 
-static void text_append(struct gm_buf *out, const char *text)
-{
-    gm_buf_append(out, text, strlen(text));
-}
-
 /* ---- the Modelfile's text ---- */
 
 /* Writes a context length that holds the longest sample twice, since Ollama silently truncates
@@ -49,7 +45,7 @@ static void context_put(struct gm_buf *out, const struct gm_provenance *record)
         tokens = CONTEXT_STEP_TOKENS;
     const json_int_t steps = (2 * tokens + CONTEXT_STEP_TOKENS - 1) / CONTEXT_STEP_TOKENS;
     (void)snprintf(line, sizeof line, "PARAMETER num_ctx %lld\n", steps * CONTEXT_STEP_TOKENS);
-    text_append(out, line);
+    gm_buf_text_append(out, line);
 }
 
 /* Adds to the model's chat template those prompt settings of the job that it lacks as defaults. */
@@ -118,7 +114,7 @@ static enum gm_status file_write(const char *folder, const struct gm_provenance 
     if (path == NULL)
         return gm_error_no_memory(err);
     gm_buf_init(&text, FILE_MAX);
-    text_append(&text, heads[form]);
+    gm_buf_text_append(&text, heads[form]);
     const bool made = gm_pretrained_has(folder, "model.safetensors") &&
                       !gm_pretrained_has(folder, gm_adapter_config_file) &&
                       gm_model_files_open(folder, &model, NULL) == GM_OK &&

@@ -43,15 +43,10 @@ bool gm_deadline_is_too_short(const struct gm_deadline_state *state, uint64_t no
 
 /* ---- the thread ---- */
 
-static uint64_t clock_ms(void)
-{
-    return gm_clock_monotonic_ns() / 1000000;
-}
-
 /* Warns once if the time limit is too short for a step. The caller holds the lock. */
 static void limit_too_short_warn(struct gm_deadline *deadline)
 {
-    if (deadline->warned || !gm_deadline_is_too_short(&deadline->state, clock_ms()))
+    if (deadline->warned || !gm_deadline_is_too_short(&deadline->state, gm_clock_monotonic_ms()))
         return;
     deadline->warned = true;
     gm_call_event_emit(
@@ -94,7 +89,7 @@ static enum gm_status limit_read(const struct gm_args *args, struct gm_time_limi
                                  struct gm_error *err)
 {
     uint64_t for_ms = 1;
-    GM_TRY(gm_time_limit_read(args, clock_ms(), gm_clock_unix_s(), out, err));
+    GM_TRY(gm_time_limit_read(args, gm_clock_monotonic_ms(), gm_clock_unix_s(), out, err));
     if (gm_args_has(args, "--for"))
         GM_TRY(gm_args_duration(args, "--for", &for_ms, err));
     if (for_ms == 0)
@@ -135,7 +130,7 @@ enum gm_status gm_deadline_end(struct gm_deadline *deadline, enum gm_status stat
     locks_fini(deadline);
     if (status != GM_CANCELLED)
         return status;
-    if (gm_deadline_is_too_short(state, clock_ms()))
+    if (gm_deadline_is_too_short(state, gm_clock_monotonic_ms()))
         return gm_error_at(
             err, GM_LIMIT,
             "the time limit is too short for one step, so the job needs a longer one");
@@ -163,8 +158,9 @@ void gm_deadline_save_time_set(struct gm_deadline *deadline, uint64_t save_ms)
 
 bool gm_deadline_must_stop(struct gm_deadline *deadline, uint64_t work_ms)
 {
-    if (deadline->state.limit.given && (atomic_load(deadline->call->cancelled) ||
-                                        !gm_deadline_allows(&deadline->state, work_ms, clock_ms())))
+    if (deadline->state.limit.given &&
+        (atomic_load(deadline->call->cancelled) ||
+         !gm_deadline_allows(&deadline->state, work_ms, gm_clock_monotonic_ms())))
         atomic_store(&deadline->alarm, true);
     return atomic_load(&deadline->alarm);
 }

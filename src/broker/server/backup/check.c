@@ -159,11 +159,6 @@ static void root_add(void *ctx, const struct gm_hash *root)
         list->roots[list->count++] = *root;
 }
 
-static int roots_compare(const void *a, const void *b)
-{
-    return gm_hash_compare(a, b);
-}
-
 typedef void roots_visit(const struct gm_broker *broker,
                          void (*visit)(void *ctx, const struct gm_hash *root), void *ctx);
 
@@ -174,7 +169,7 @@ static enum gm_status roots_list(struct roots *list, const struct gm_broker *bro
     *list = (struct roots){.status = GM_OK};
     visit(broker, root_add, list);
     if (list->count > 0)
-        qsort(list->roots, list->count, sizeof *list->roots, roots_compare);
+        qsort(list->roots, list->count, sizeof *list->roots, gm_hash_order);
     for (size_t i = 0; i < list->count; i++) {
         if (kept == 0 || !gm_hash_equal(&list->roots[kept - 1], &list->roots[i]))
             list->roots[kept++] = list->roots[i];

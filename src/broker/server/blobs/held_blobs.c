@@ -62,11 +62,6 @@ static void live_add(void *ctx, const struct gm_hash *root)
         live->roots[live->count++] = *root;
 }
 
-static int compare_roots(const void *a, const void *b)
-{
-    return gm_hash_compare(a, b);
-}
-
 /* ---- one job ---- */
 
 struct gm_broker_job_holds {
@@ -282,7 +277,7 @@ enum gm_status gm_broker_holds_update(struct gm_broker_holds *holds,
     struct live live = {.status = GM_OK};
     gm_broker_loose_roots(broker, live_add, &live);
     if (live.status == GM_OK && live.count > 0)
-        qsort(live.roots, live.count, sizeof *live.roots, compare_roots);
+        qsort(live.roots, live.count, sizeof *live.roots, gm_hash_order);
     for (size_t i = 0; live.status == GM_OK && i < live.count; i++) {
         bool found;
         size_t at = find(holds->roots, holds->count, &live.roots[i], &found);

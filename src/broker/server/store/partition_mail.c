@@ -66,8 +66,7 @@ static enum gm_status connection_ensure(struct gm_partition_mail *mailbox, struc
 /* ---- the partitions' status notices ---- */
 
 /* Encodes a notice as its numbers followed by its text, and returns the size in bytes. A partition
-   gets no messages from itself, so the slot for that count carries `sites`, where older brokers
-   ignore it. */
+   gets no messages from itself, so the slot for that count carries `sites`. */
 static size_t notice_write(const struct gm_broker_notice *notice, uint32_t partition,
                            uint8_t out[static NOTICE_BYTES + GM_BROKER_LOG_TEXT_SIZE])
 {

@@ -107,7 +107,6 @@ struct gm_broker_segment {
     bool finish;       /* The worker has been told to begin no further step. */
     bool diverged;     /* The worker claims that the step after its last committed one gives NaN. */
     bool contradicted; /* The worker was told to finish because another run differed. */
-    bool bounded;      /* The worker supports audits with a planning limit  . */
     uint64_t asked;    /* the number of queries so far */
     uint64_t audits;   /* the number of audits that have passed */
     /* In a dispute, the hash of the intermediate tensors that this side's first rerun gave for the
