@@ -25,7 +25,7 @@ enlarge() { mount -o "remount,size=$1k" "$mounted"; }
 submit() { start submit submit "$@" --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"; }
 
 submit "$dir/job.json" --out "$mounted/model"
-until_true waits_for submission.txt
+until_true waits_for submitted-job.json
 enlarge 24 # less than the weights alone
 until_true waits_for 'no room for another'
 enlarge $(($(du -sk "$mounted" | cut -f 1) + $(wc -c <"$dir/alone-job/model.safetensors") / 1024 + 4))
@@ -46,7 +46,7 @@ finish TERM broker
 broker_start --segments always
 rm "$dir/submit.log"
 submit "$(dirname "$0")/../stored/rollouts1/job.json" --set objective.record=rollouts.jsonl --out "$mounted/fed"
-until_true test -e "$mounted/fed/submitted-job.json"
+until_true test -e "$mounted/fed/submitted-inputs.json"
 cat /dev/zero >"$mounted/other" 2>/dev/null
 worker_start house
 until_true waits_for 'No space'
