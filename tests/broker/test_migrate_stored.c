@@ -37,7 +37,7 @@ static struct gm_store *store;
 static struct gm_broker *broker;
 static struct gm_broker_time now;
 static struct gm_error err;
-static char state[GM_PATH_MAX], older[GM_PATH_MAX];
+static char state[GM_PATH_MAX];
 
 #define MUST(call) cr_assert_eq(call, GM_OK, "%s", err.text)
 
@@ -50,8 +50,7 @@ static const char *path_of(const char *sample, const char *name)
 
 static void state_reset(const char *sample)
 {
-    static const char *const names[] = {"copy.db-wal", "copy.db-shm", "copy.db.older",
-                                        "copy.db.older-journal"};
+    static const char *const names[] = {"copy.db-wal", "copy.db-shm"};
     struct gm_store *look;
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         gm_path_discard(path_of(sample, names[i]));
@@ -63,7 +62,6 @@ static void state_reset(const char *sample)
 static void sample_open(const char *sample)
 {
     (void)snprintf(state, sizeof state, "%s", path_of(sample, "copy.db"));
-    (void)snprintf(older, sizeof older, "%s", path_of(sample, "copy.db.older"));
     state_reset(sample);
     MUST(gm_key_load(&key, path_of(sample, "keys/broker.key"), &err));
     MUST(gm_key_public_load(&house, path_of(sample, "keys/house.key.pub"), &err));
@@ -253,13 +251,11 @@ static void kills_check(const char *sample)
     MUST(migration_run());
     const struct content after = content_of(state);
     cr_assert_lt(before.version, after.version);
-    cr_assert(content_equal(content_of(older), before));
     for (unsigned write = 1; state_reset(sample), migration_kill(write); write++) {
         const bool old = content_equal(content_of(state), before);
         if (old)
             MUST(migration_run());
         cr_assert(content_equal(content_of(state), after), "%s, write %u", sample, write);
-        cr_assert(content_equal(content_of(older), before), "%s, write %u", sample, write);
         *(old ? &stayed : &rose) += 1;
     }
     cr_log_info("%s: %u kills before the commit, %u after it", sample, stayed, rose);

@@ -126,8 +126,6 @@ static void migration_check(unsigned version)
     struct place place = place_make();
     struct gm_store *store;
     struct gm_entry entry = store_entry(1, "a", "one");
-    char older[sizeof place.path + 8];
-    snprintf(older, sizeof older, "%s.older", place.path);
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
     cr_assert_eq(gm_store_apply(store, &entry, 1, NULL), GM_OK);
     gm_store_close(store);
@@ -143,16 +141,14 @@ static void migration_check(unsigned version)
     cr_assert_eq(gm_store_apply(store, &entry, 1, NULL), GM_OK);
     gm_store_close(store);
     cr_assert_eq(header_read(place.path, 60), 19);
-    cr_assert_eq(header_read(older, 60), version);
 
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
     store_expect(store, "1:a=one ");
     gm_store_close(store);
-    cr_assert_neq(access(older, F_OK), 0, "the copy outlived the next start");
     place_clear(&place);
 }
 
-Test(store, an_older_file_is_brought_up_to_date_and_kept_until_the_next_start)
+Test(store, an_older_file_is_brought_up_to_date_with_its_version_entry)
 {
     migration_check(3);
     migration_check(7);

@@ -215,7 +215,7 @@ static void *mirror_thread(void *context)
    the public log. SQLite gives new journals the database's mode. */
 static enum gm_status files_protect(const char *path, struct gm_error *err)
 {
-    static const char *const suffixes[] = {"", "-wal", "-shm", ".older"};
+    static const char *const suffixes[] = {"", "-wal", "-shm"};
     if (!gm_path_exists(path))
         GM_TRY(gm_file_write(path, 0600, (struct gm_bytes){NULL, 0}, err));
     for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {

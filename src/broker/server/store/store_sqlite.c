@@ -97,38 +97,6 @@ static char *path_with(const char *path, const char *end)
     return beside;
 }
 
-static enum gm_status copy_make(struct store_sqlite *sqlite, const char *path, struct gm_error *err)
-{
-    sqlite3_stmt *statement;
-    gm_path_discard(path); /* of a migration that did not come to its end */
-    if (sqlite3_prepare_v2(sqlite->database, "VACUUM INTO ?", -1, &statement, NULL) != SQLITE_OK)
-        return fault(sqlite, "cannot be copied", err);
-    sqlite3_bind_text(statement, 1, path, -1, SQLITE_STATIC);
-    enum gm_status status =
-        sqlite3_step(statement) == SQLITE_DONE
-            ? GM_OK
-            : fault(sqlite, "cannot be copied before it is brought up to date", err);
-    sqlite3_finalize(statement);
-    return status;
-}
-
-/* A file that awaits its migration is copied, for who has to go back. The copy is kept until the
-   next start after that. */
-static enum gm_status version_settle(struct store_sqlite *sqlite, int64_t version,
-                                     struct gm_error *err)
-{
-    char *path = path_with(sqlite->path, ".older");
-    enum gm_status status = GM_OK;
-    if (path == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "%s: no memory", sqlite->path);
-    if (version != GM_STORE_VERSION)
-        status = copy_make(sqlite, path, err);
-    else
-        gm_path_discard(path);
-    gm_mem_free(path);
-    return status;
-}
-
 /* 0: there is nothing in the file yet. */
 static enum gm_status version_read(struct store_sqlite *sqlite, int64_t *version,
                                    struct gm_error *err)
@@ -159,7 +127,7 @@ static enum gm_status schema_check(struct store_sqlite *sqlite, struct gm_error 
     char sql[512];
     GM_TRY(version_read(sqlite, &version, err));
     if (version != 0)
-        return version_settle(sqlite, version, err);
+        return GM_OK;
     snprintf(sql, sizeof sql,
              "BEGIN IMMEDIATE;"
              "CREATE TABLE entry(kind INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
