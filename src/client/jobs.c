@@ -7,6 +7,14 @@
 #include "base/mem.h"
 #include "base/warnings.h"
 
+/* A broker takes an empty name for no filter, and a job may have ended since it was listed. */
+static bool job_matches_filter(const struct gm_jobs_filter *filter, const struct gm_job_view *job)
+{
+    return (!filter->running || job->state == GM_JOB_RUNNING || job->rechecking) &&
+           (filter->match == NULL ||
+            gm_job_matches(gm_message_text(filter->match), job->job, job->name));
+}
+
 static enum gm_status partition_jobs_visit(struct gm_market *market,
                                            const struct gm_jobs_filter *filter,
                                            gm_jobs_visit_fn *visit, void *ctx, struct gm_error *err)
@@ -23,7 +31,7 @@ static enum gm_status partition_jobs_visit(struct gm_market *market,
     for (size_t at = 0; at < ids.size_bytes && status == GM_OK; at += GM_ID_BYTES) {
         struct gm_job_view job;
         status = gm_job_view_get(market, ids.data + at, &job, err);
-        if (status == GM_OK)
+        if (status == GM_OK && job_matches_filter(filter, &job))
             status = visit(ctx, &job, err);
         else if (status == GM_NOT_FOUND) /* The job has expired since it was listed. */
             status = GM_OK;
