@@ -57,6 +57,21 @@ void gm_environment_options_apply(struct gm_args *args)
     }
 }
 
+void gm_environment_ignored_tell(const struct gm_args *args,
+                                 void (*tell)(void *ctx, const char *line), void *ctx)
+{
+    char variable[VARIABLE_CHARS], line[3 * VARIABLE_CHARS];
+    for (size_t i = 0; args->text->options[i].name != NULL; i++) {
+        const char *option = args->text->options[i].name;
+        if (gm_text_word_find(with_variable, option + 2) != NULL ||
+            gm_args_given(args, option) != NULL ||
+            getenv(variable_name(option + 2, variable)) == NULL)
+            continue;
+        (void)snprintf(line, sizeof line, "the variable %s is ignored: pass %s", variable, option);
+        tell(ctx, line);
+    }
+}
+
 void gm_environment_blame(const struct gm_args *args, struct gm_error *err)
 {
     char variable[VARIABLE_CHARS];

@@ -106,6 +106,7 @@ static int verb_run(const struct gm_verb *verb, int argc, char **argv)
         return 0;
     }
     if (status == GM_OK) {
+        gm_environment_ignored_tell(&args, warning_print, &args);
         gm_forms_tell(&args, verb->form != NULL ? verb->form(&args) : "", warning_print, &args);
         status = verb->run != NULL ? verb->run(&args, &err)
                                    : gm_broker_call_run(&args, verb->passed, verb->at_broker, &err);

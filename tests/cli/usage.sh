@@ -49,7 +49,7 @@ GRADMILL_THREADS=many expect 0 'params' train job.json --out there --threads 1
 
 # Only the options that the help names have a variable, and an option wins against its rival's.
 GRADMILL_OUT=elsewhere expect 2 -- '--out is needed' train job.json
-GRADMILL_MEMORY=lots expect 0 'params' train job.json --out elsewhere --threads 1
+GRADMILL_MEMORY=lots expect 0 'GRADMILL_MEMORY is ignored: pass --memory' train job.json --out elsewhere --threads 1
 GRADMILL_DEVICE=none expect 0 '[0-9]' generate there --prompt-tokens 1 --tokens 1 --json --backend cpu
 "$gradmill" key new worker.key >/dev/null
 GRADMILL_BROKER=tcp://127.0.0.1:1 GRADMILL_BROKER_KEY=none expect 2 -- '--join: ' worker --join nonsense --key worker.key
