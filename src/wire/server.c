@@ -14,6 +14,7 @@
 enum {
     FRAME_BYTES_MAX = GM_WIRE_BYTES_MAX + GM_FRAME_HEADER_BYTES + GM_NOISE_TAG_BYTES,
     BUSY_RETRY_MS = 250,
+    TOLD_KEYS = 1 << 16,
 };
 
 struct gm_server {
@@ -21,6 +22,9 @@ struct gm_server {
     struct gm_session_table sessions;
     struct gm_listener *listener;
     _Atomic uint64_t open_bytes[GM_PORT_COUNT];
+    /* The refused keys that the log has named, by their first two bytes. That bounds the lines
+     * which many keys can cause. */
+    atomic_bool told[TOLD_KEYS];
 };
 
 struct gm_request {
@@ -126,17 +130,34 @@ static struct gm_request *request_new(struct gm_server *server, struct gm_inboun
     return request;
 }
 
+/* A sender without a number does not know GM_OUTDATED. It gets the statuses on which a worker
+ * waits, and on which a command prints the text and exits with 3. */
+static enum gm_status refusal_status(const struct gm_request *request)
+{
+    const enum gm_message_type type = request->message.type;
+    if (request->protocol != 0 || type == GM_MESSAGE_PROTOCOL)
+        return GM_OUTDATED;
+    return type == GM_MESSAGE_HELLO || type == GM_MESSAGE_REDEEM ? GM_BUSY : GM_INVALID;
+}
+
 /* The text names the side that must upgrade, so that the peer has only to print it. */
 static void protocol_refuse(struct gm_request *request)
 {
-    char text[GM_WIRE_TEXT_MAX];
+    struct gm_server *server = request->server;
+    const uint8_t *key = request->peer.bytes;
+    char text[GM_WIRE_TEXT_MAX], hex[GM_KEY_HEX_SIZE];
     const uint64_t theirs = gm_u64_max(request->protocol, GM_PROTOCOL_UNNUMBERED);
     (void)snprintf(
         text, sizeof text, "this broker speaks protocol %u, and your gradmill speaks %llu: %s",
         (unsigned)gm_protocol, (unsigned long long)theirs,
         theirs < gm_protocol ? "upgrade your gradmill" : "the broker's operator has to upgrade");
+    if (server->config.log != NULL && !atomic_exchange(&server->told[key[0] << 8 | key[1]], true))
+        gm_log(server->config.log, GM_LOG_INFO,
+               "key %s is refused, because it speaks protocol %llu and this broker %u",
+               gm_key_public_hex(hex, &request->peer), (unsigned long long)theirs,
+               (unsigned)gm_protocol);
     gm_request_rank(request, GM_RANK_REFUSED);
-    gm_request_refuse(request, GM_OUTDATED, 0, text);
+    gm_request_refuse(request, refusal_status(request), 0, text);
 }
 
 static void protocol_answer(struct gm_request *request)

@@ -3,6 +3,7 @@
 #ifndef GM_WIRE_SERVER_H
 #define GM_WIRE_SERVER_H
 
+#include "base/log.h"
 #include "message/message.h"
 #include "trust/key.h"
 #include "wire/address.h"
@@ -22,6 +23,7 @@ struct gm_server_config {
     const char *brokers; /* that stand in for this one, as clients reach them; NULL: none */
     uint32_t partition,
         partition_count; /* of brokers that share their work, from 1; 0: there is but this one */
+    const struct gm_log *log; /* names the keys that speak another protocol; may be NULL */
     gm_server_fn *handler;
     void *ctx;
     /* Both limits hold for each kind of connection, so that blobs cannot crowd out the rest. */

@@ -35,7 +35,7 @@ buyer_refused() { # TEXT VERB...
 has_steps() { [ "$(job_number step)" -gt 0 ]; }
 has_worked() { tokens_count "$1" attestation && [ "$kept" -gt 0 ]; }
 
-job_write job 6000 2 0
+job_write job 2000 2 0
 train_alone job
 broker_start
 worker_start house
@@ -64,6 +64,7 @@ kill -CONT "$(pid_of slow)"
 gradmill=$earlier
 is_refused slow "$ours"
 is_refused house "$ours"
+[ "$(grep -c "key $(key_hex slow) is refused" "$dir/broker.log")" -eq 1 ] || fail "the broker does not name a refused key once"
 buyer_refused "$ours" status
 buyer_refused "$ours" fetch "$job" --out "$dir/refused"
 finish TERM house

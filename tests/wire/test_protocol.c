@@ -7,12 +7,12 @@
 static const struct gm_message request = {.type = GM_MESSAGE_BROKER_ASK};
 
 static void refusal_expect(struct raw *raw, uint64_t counter, const struct gm_message *message,
-                           const char *ending)
+                           enum gm_status status, const char *ending)
 {
     struct gm_message reply;
     struct gm_buf bytes;
     raw_ask(raw, counter, message, &bytes, &reply);
-    cr_assert(reply.type == GM_MESSAGE_ERROR && reply.error.status == GM_OUTDATED);
+    cr_assert(reply.type == GM_MESSAGE_ERROR && reply.error.status == status);
     const struct gm_bytes text = reply.error.text;
     cr_assert_gt(text.size_bytes, strlen(ending));
     cr_assert_arr_eq(text.data + text.size_bytes - strlen(ending), ending, strlen(ending), "%.*s",
@@ -25,8 +25,7 @@ Test(protocol, another_number_is_refused_with_the_side_that_must_upgrade)
     const struct {
         uint64_t number;
         const char *ending;
-    } cases[] = {{0, ": upgrade your gradmill"},
-                 {gm_protocol - 1, ": upgrade your gradmill"},
+    } cases[] = {{gm_protocol - 1, ": upgrade your gradmill"},
                  {gm_protocol + 1, ": the broker's operator has to upgrade"},
                  {gm_protocol + (UINT64_C(1) << 32), ": the broker's operator has to upgrade"}};
     struct net net;
@@ -37,8 +36,8 @@ Test(protocol, another_number_is_refused_with_the_side_that_must_upgrade)
         refusal_expect(
             &raw, 0,
             &(struct gm_message){.type = GM_MESSAGE_PROTOCOL, .protocol = {cases[i].number}},
-            cases[i].ending);
-        refusal_expect(&raw, 1, &request, cases[i].ending);
+            GM_OUTDATED, cases[i].ending);
+        refusal_expect(&raw, 1, &request, GM_OUTDATED, cases[i].ending);
         raw_close(&raw);
     }
     cr_assert_eq(net_heard(&net, 0), 0, "a request has reached the broker");
@@ -58,7 +57,10 @@ Test(protocol, a_session_without_a_number_gets_the_refusal_for_its_first_request
     raw_ask(&raw, 0, &first, &bytes, &reply);
     cr_assert(reply.type == first.type && reply.unnumbered.echo == first.unnumbered.echo);
     gm_buf_fini(&bytes);
-    refusal_expect(&raw, 1, &request, "speaks 1: upgrade your gradmill");
+    const char *ending = "speaks 1: upgrade your gradmill";
+    refusal_expect(&raw, 1, &request, GM_INVALID, ending);
+    refusal_expect(&raw, 2, &(struct gm_message){.type = GM_MESSAGE_HELLO}, GM_BUSY, ending);
+    refusal_expect(&raw, 3, &(struct gm_message){.type = GM_MESSAGE_REDEEM}, GM_BUSY, ending);
     cr_assert_eq(net_heard(&net, 0), 0, "a request has reached the broker");
     raw_close(&raw);
     net_close(&net);

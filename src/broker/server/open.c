@@ -358,6 +358,7 @@ enum gm_status gm_broker_runner_new(const struct gm_broker_runner_config *config
         .brokers = config->brokers,
         .partition = runner->config.rules.partition,
         .partition_count = runner->config.rules.partition_count,
+        .log = config->log,
         .handler = gm_broker_runner_receive,
         .ctx = runner,
         .open_bytes_max = GM_BROKER_OPEN_BYTES_MAX,
