@@ -78,6 +78,7 @@ def test_a_run_keeps_a_version_that_was_set():
 
 def test_a_stored_run_resumes_as_version_1():
     planned = train("--out", "stopped", "--resume", "--dry-run")["flops"]
+    assert planned == train("--out", "stopped", "--for", "1h", "--dry-run")["flops"]
     assert planned == train("--dry-run", "--set=version=1")["flops"] != train("--dry-run")["flops"]
     train("--out", "stopped", "--resume")
     assert weights("stopped") == weights("finished") and recorded_version("stopped") == 1

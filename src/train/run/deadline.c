@@ -97,6 +97,12 @@ static enum gm_status limit_read(const struct gm_args *args, struct gm_time_limi
     return GM_OK;
 }
 
+bool gm_deadline_is_given(const struct gm_args *args)
+{
+    struct gm_deadline_state state;
+    return limit_read(args, &state.limit, NULL) == GM_OK && state.limit.given;
+}
+
 enum gm_status gm_deadline_start(struct gm_deadline *deadline, struct gm_call *call,
                                  struct gm_error *err)
 {

@@ -54,6 +54,8 @@ enum gm_status gm_deadline_start(struct gm_deadline *deadline, struct gm_call *c
 enum gm_status gm_deadline_end(struct gm_deadline *deadline, enum gm_status status,
                                struct gm_error *err) GM_MUST_USE;
 
+/* Returns whether the options set a time limit, under which a run continues without --resume. */
+bool gm_deadline_is_given(const struct gm_args *args);
 void gm_deadline_progress_note(struct gm_deadline *deadline);
 void gm_deadline_save_time_set(struct gm_deadline *deadline, uint64_t save_ms);
 /* Returns whether the call must stop instead of starting work of `work_ms`. Once true, it stays

@@ -15,6 +15,7 @@
 #include "train/compose/compose_words.h"
 #include "train/local/exported_precision.h"
 #include "train/local/refusal.h"
+#include "train/run/deadline.h"
 #include "train/run/resume.h"
 #include "train/run/reward_call.h"
 #include "train/run/train_devices.h"
@@ -382,7 +383,8 @@ enum gm_status gm_dry_run(struct gm_call *call, const struct gm_job_source *job,
                           struct gm_error *err)
 {
     struct gm_job_source source = *job;
-    if (gm_args_has(&call->args, "--resume") && gm_args_has(&call->args, "--out"))
+    if ((gm_args_has(&call->args, "--resume") || gm_deadline_is_given(&call->args)) &&
+        gm_args_has(&call->args, "--out"))
         source.default_version = gm_resume_version_find(gm_args_value(&call->args, "--out"));
     return gm_job_outline_visit(call, &source, outline_report, call, err);
 }
