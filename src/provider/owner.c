@@ -186,9 +186,8 @@ json_t *gm_owner_status_json(struct gm_owner *owner, bool fresh)
                              traffic_view(owner->lending), "earnings", earnings, "trouble",
                              problem_text_json(owner->lending));
     json_t *warnings = warnings_view(owner, false);
-    /* Each device names a trouble with the broker, but none is open while an invitation waits. */
     (void)pthread_mutex_lock(&owner->lock);
-    if (json_array_size(json_object_get(view, "slots")) == 0 && owner->unreachable[0] != '\0')
+    if (owner->unreachable[0] != '\0')
         (void)json_array_append_new(warnings,
                                     gm_json_text(owner->unreachable, strlen(owner->unreachable)));
     (void)pthread_mutex_unlock(&owner->lock);

@@ -23,6 +23,7 @@ is_refused() { # WORKER TEXT
     until_true top_says "$1" "$2"
     until_true tray_says "$1" "$2"
     runs "$1" || fail "$1 has ended"
+    "$gradmill" top --json --dir "$dir/$1" | grep -q "\"warnings\":[^]]*$2" || fail "$1 has no warning to alert on"
     grep -qF "$2" "$dir/$1.log" || fail "$1 does not log why it is refused"
 }
 buyer_refused() { # TEXT VERB...
@@ -32,7 +33,6 @@ buyer_refused() { # TEXT VERB...
     [ $code -eq 3 ] || fail "$1 ends with $code"
     grep -qF "$text" "$dir/asked.txt" || fail "$1 says $(cat "$dir/asked.txt")"
 }
-has_steps() { [ "$(job_number step)" -gt 0 ]; }
 has_worked() { tokens_count "$1" attestation && [ "$kept" -gt 0 ]; }
 
 job_write job 2000 2 0
@@ -54,8 +54,9 @@ wait "$(pid_of timed)" || code=$?
 [ $code -eq 0 ] || fail "a refused worker ends its time with $code"
 
 gradmill=$earlier
-job_submit job
-until_true has_steps
+start waiting submit "$dir/job.json" --out "$dir/awaited" --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"
+job=job
+until_true job_at 1
 stop_at_work slow
 finish TERM broker
 gradmill=$later
@@ -67,6 +68,7 @@ is_refused house "$ours"
 [ "$(grep -c "key $(key_hex slow) is refused" "$dir/broker.log")" -eq 1 ] || fail "the broker does not name a refused key once"
 buyer_refused "$ours" status
 buyer_refused "$ours" fetch "$job" --out "$dir/refused"
+until_true grep -q "$ours; the broker keeps the job" "$dir/waiting.log"
 finish TERM house
 [ $code -eq 0 ] || fail "a refused worker ends with $code when it is told to"
 

@@ -70,7 +70,7 @@ static enum gm_status result_await(struct gm_broker_call *buyer, const char *sub
     struct gm_error *err = buyer->call.err;
     (void)snprintf(job, sizeof job, "%s", submitted);
     const enum gm_status status = result_get(buyer, job);
-    if (status == GM_PEER || status == GM_TIMEOUT ||
+    if (status == GM_PEER || status == GM_TIMEOUT || status == GM_OUTDATED ||
         (status == GM_CANCELLED && atomic_load(&stop->asked)))
         gm_text_append(err->text, sizeof err->text,
                        "; the broker keeps the job: the same command attaches to it, and gradmill "
