@@ -21,8 +21,8 @@
      "otherwise the broker draws one",                           \
      NULL},                                                                                        \
     {"--pay", "KEY",                                                                               \
-     "a worker that may be paid for work under fast/1, which cannot be verified; may be given "    \
-     "several times",                                                                              \
+     "a worker that is paid for work that cannot be verified: gradients under fast/1, or a "       \
+     "site's rounds in a federated job; may be given several times",                               \
      NULL},                                                                                        \
     {"--priority", "N", "from 0 to 1000: among your own jobs, the highest goes first", "0"},       \
     {"--out", "DIR",                                                                               \

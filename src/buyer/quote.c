@@ -12,7 +12,7 @@
 #include "client/assurance.h"
 #include "job/cost.h"
 
-enum { NOTES_MAX = 13 };
+enum { NOTES_MAX = 14 };
 
 /* Sentences that accompany a quote, with caveats that its numbers do not show. */
 struct notes {
@@ -39,8 +39,7 @@ static void device_notes_add(const struct gm_market_quote *quoted, struct notes 
         NOTE(notes,
              "The broker would refuse this job, because its operator has turned segments off.");
     else if (quoted->at_sites)
-        NOTE(notes,
-             "The sites compute the gradients. They are not paid, and their speed is unknown.");
+        NOTE(notes, "The sites compute the gradients, and their speed is unknown.");
     else if (quote->device_count == 0 && quoted->terms.is_private)
         NOTE(notes, "No host can run this job, which needs %s.",
              quote->old_count > 0 ? "a newer gradmill there" : "more memory or disk");
@@ -110,10 +109,15 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
                     "them. Smaller feeds cost less.");
     if (quoted->terms.price == 0)
         return;
+    if (quoted->at_sites)
+        NOTE(notes, budget->payees.size_bytes == 0
+                        ? "The sites are not paid, since --pay names none."
+                        : "The cost includes the pay of one site for each key that --pay names.");
     if (quote->cost_high_nano > 1.1 * quote->cost_nano)
-        NOTE(notes,
-             "Chance decides which work is checked and who gets it, so the cost may reach %s. The "
-             "suggested budget covers that.",
+        NOTE(notes, "%s, so the cost may reach %s. The suggested budget covers that.",
+             quoted->at_sites ? "A trusted worker is paid for standing in for an absent site, and "
+                                "a named key for all its datasets"
+                              : "Chance decides which work is checked and who gets it",
              GM_MONEY_ROUNDED(quote->cost_high_nano, currency));
     if (quoted->price_moves)
         NOTE(notes, "This broker's price follows demand, between half and twice the day's first "

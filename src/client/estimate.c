@@ -43,7 +43,7 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
         .first_step = first_step,
         .full_batches = recipe->step_count - 1,
         .initialises = initialises,
-        .unpaid = !gm_profile_is_exact(recipe->profile),
+        .site_flops = gm_cost_sites_flops(recipe, programs, 1),
         .sizes = sizes,
         .gradient_flops = fmax(1, (double)sizes.flops[GM_TASK_GRADIENT]),
         .traced_bytes_per_flop =
@@ -436,6 +436,8 @@ static struct plan plan_make(const struct view *view)
         return fed_job_plan_estimate(view);
     if (gm_diloco_is_outer(&view->job->recipe))
         return gm_estimate_rounds_plan(view);
+    if (view->job->recipe.site_count > 0)
+        return gm_estimate_sites_plan(view);
     const struct plan plan = plan_choose(view);
     return plan.device_count > 0 ? plan : plan_without_devices(view->job, view->market);
 }

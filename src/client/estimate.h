@@ -17,8 +17,9 @@ struct gm_estimate_job {
     uint32_t full_batches;
     bool buyer_stops; /* The buyer, who feeds the job its data step by step, may end it early. */
     bool initialises; /* A trusted worker has to compute the job's initial state. */
-    /* Providers are not paid for the job's gradients, because these cannot be verified. */
-    bool unpaid;
+    /* Gradients that cannot be verified are paid only to the keys that the buyer names. */
+    size_t payee_count;
+    double site_flops; /* the billed operations of one site in one round of a federated job */
     struct gm_job_sizes sizes;
     double gradient_flops;
     double traced_bytes_per_flop; /* the bytes that a worker hashes per FLOP of a step */

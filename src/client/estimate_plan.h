@@ -139,6 +139,8 @@ const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *vi
                                                            const struct gm_estimate_device *trainer,
                                                            double flops);
 struct plan gm_estimate_shards_plan(const struct view *view);
+/* Estimates a federated job. The plan has no time, since the speed of the sites is unknown. */
+struct plan gm_estimate_sites_plan(const struct view *view);
 /* Estimates a DiLoCo job. If no device can run its replicas, the plan has a cost but no time. */
 struct plan gm_estimate_rounds_plan(const struct view *view);
 

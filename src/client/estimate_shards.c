@@ -2,6 +2,7 @@
 #include <math.h>
 
 #include "client/estimate_plan.h"
+#include "job/cost.h"
 
 static const double TASK_S = 0.01; /* the seconds of messaging overhead per task */
 
@@ -223,6 +224,41 @@ static struct checks checks_count(const struct view *view, const double shards[]
     return checks;
 }
 
+static double sums_flops(const struct gm_estimate_job *job)
+{
+    return steps_remaining(job) * job->trusted_sums_flops + job->trusted_init_flops;
+}
+
+static double evaluations_flops(const struct gm_estimate_job *job)
+{
+    return evaluations_remaining(job) * (double)job->sizes.trusted_flops[GM_TASK_EVALUATE] *
+           gm_evaluation_task_count(&job->recipe);
+}
+
+/* Returns what the broker reserves while all gradients of a step are leased. */
+static double step_reserve_flops(const struct gm_estimate_job *job)
+{
+    const uint32_t runs = gm_cost_reserved_runs(&job->recipe, GM_TASK_GRADIENT, job->payee_count);
+    return job->recipe.shard_count *
+           (runs * job->gradient_flops + (double)job->sizes.trusted_flops[GM_TASK_GRADIENT]);
+}
+
+struct plan gm_estimate_sites_plan(const struct view *view)
+{
+    const struct gm_estimate_job *job = view->job;
+    const double steps = steps_remaining(job), sites = job->recipe.site_count;
+    const double paid = fmin((double)job->payee_count, sites);
+    const double stand_in_flops =
+        (double)job->sizes.trusted_flops[GM_TASK_GRADIENT] * gm_cost_gradient_levels(&job->recipe);
+    /* The margin covers a paid key that holds all other datasets too, and a trusted worker that
+       stands in for a quarter of the sites. */
+    return (struct plan){
+        .flops = steps * paid * job->site_flops + sums_flops(job) + evaluations_flops(job),
+        .spread_flops =
+            steps * ((paid > 0 ? sites - paid : 0) * job->site_flops + sites / 4 * stand_in_flops),
+        .reserve_flops = step_reserve_flops(job)};
+}
+
 struct plan gm_estimate_shards_plan(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
@@ -243,11 +279,8 @@ struct plan gm_estimate_shards_plan(const struct view *view)
                                      ? checks_count(view, shards)
                                      : (struct checks){0, 0, 0};
     const double halved = fmax(0, checks.forced - ceil(view->newcomers_flops / replay));
-    const double sums = steps * job->trusted_sums_flops + job->trusted_init_flops;
-    const double evaluations = evaluations_remaining(job) *
-                               (double)job->sizes.trusted_flops[GM_TASK_EVALUATE] *
-                               gm_evaluation_task_count(&job->recipe);
-    const double paid = job->recipe.site_count > 0 || job->unpaid ? 0 : own;
+    const double sums = sums_flops(job), evaluations = evaluations_flops(job);
+    const double paid = gm_profile_is_exact(job->recipe.profile) || job->payee_count > 0 ? own : 0;
     plan.checks_flops =
         (checks.forced - halved / 2 + checks.replays) * replay + checks.replicas * own;
     plan.flops = (tasks - by_trusted - halved / 2) * paid + by_trusted * replay +
@@ -257,7 +290,7 @@ struct plan gm_estimate_shards_plan(const struct view *view)
     plan.spread_flops =
         3 * sqrt(checks.replays + checks.replicas) * replay +
         (trusted_devices > 0 ? fmin(tasks / 4, tasks - by_trusted) * (replay - paid) : 0);
-    plan.reserve_flops = job->recipe.shard_count * (2 * own + replay);
+    plan.reserve_flops = step_reserve_flops(job);
     if (trusted != NULL) {
         const double again = (checks.forced + checks.replays + by_trusted) * own;
         plan.seconds = steps * (TASK_S + gm_speed_store_ms(job->weights_bytes) / 1000) +

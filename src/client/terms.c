@@ -152,6 +152,25 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
     return GM_OK;
 }
 
+/* Asks for the devices that the job admits: those of --workers, and the key of --second. */
+static enum gm_status admitted_supply_get(struct gm_market *market,
+                                          const struct gm_estimate_job *job,
+                                          const struct gm_market_budget *budget,
+                                          struct gm_estimate_market *supply,
+                                          struct gm_market_quote *out, struct gm_error *err)
+{
+    char second[GM_KEY_HEX_SIZE], both[GM_ADMITTED_BYTES_MAX + 1];
+    const struct gm_bytes workers = budget->workers;
+    if (workers.size_bytes == 0 || budget->second.size_bytes == 0 ||
+        workers.size_bytes + sizeof second >= sizeof both)
+        return supply_get(market, job, workers, supply, out, err);
+    gm_hex_encode(second, budget->second.data, GM_KEY_BYTES);
+    (void)snprintf(both, sizeof both, "%.*s,%s", (int)workers.size_bytes,
+                   (const char *)workers.data, second);
+    return supply_get(market, job, (struct gm_bytes){(const uint8_t *)both, strlen(both)}, supply,
+                      out, err);
+}
+
 /* Makes the DiLoCo advice. A step of packed sequences can be split into as many parts as still hold
    its longest sample, so each such part counts as one sample. */
 static struct gm_advice advice_make(const struct gm_composed *composed, struct gm_estimate_job job,
@@ -214,11 +233,11 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
     if (job.recipe.fed == GM_FED_ROWS_AND_PROMPTS)
         grpo_schedule_apply(composed, &job);
     out->audit_bytes = job.audit.bytes;
-    job.unpaid = job.unpaid && budget->payees.size_bytes == 0;
+    job.payee_count = budget->payees.size_bytes / GM_KEY_BYTES;
     out->replicated = job.recipe.replicate_ppm == GM_PPM;
     out->checkable = gm_profile_is_exact(job.recipe.profile) && job.recipe.site_count == 0;
     out->at_sites = job.recipe.site_count > 0;
-    GM_TRY(supply_get(market, &job, budget->workers, &supply, out, err));
+    GM_TRY(admitted_supply_get(market, &job, budget, &supply, out, err));
     if (out->checkable && samples != 0)
         out->unreached = (struct gm_unreached){true, job.audit.unreached.ppm, job.owed_ppm};
     out->advice = advice_make(composed, job, &supply);

@@ -23,11 +23,40 @@ uint64_t gm_cost_trusted_flops(const struct gm_program *program)
     return moved > flops ? moved : flops;
 }
 
+uint64_t gm_cost_task_flops(const struct gm_recipe *recipe,
+                            const struct gm_recipe_programs *programs, struct gm_task_id id,
+                            bool trusted)
+{
+    const struct gm_program *program = gm_graph_program(recipe, programs, id);
+    if (program == NULL)
+        return 0;
+    return trusted ? gm_cost_trusted_flops(program)
+                   : gm_u64_max(1, gm_graph_flops(recipe, programs, id));
+}
+
+/* A gradient may get a second run, unless it is a site's, which nobody else can compute. */
+uint32_t gm_cost_reserved_runs(const struct gm_recipe *recipe, enum gm_task_kind kind,
+                               size_t payee_count)
+{
+    if (kind != GM_TASK_GRADIENT)
+        return 0;
+    return recipe->site_count == 0 ? 2 : payee_count > 0;
+}
+
+double gm_cost_sites_flops(const struct gm_recipe *recipe,
+                           const struct gm_recipe_programs *programs, size_t payee_count)
+{
+    double site = 0;
+    for (uint32_t level = 0; level < gm_cost_gradient_levels(recipe); level++)
+        site += (double)gm_cost_task_flops(
+            recipe, programs, (struct gm_task_id){GM_TASK_GRADIENT, 0, level, 0}, false);
+    return site * (double)gm_u64_min(payee_count, recipe->site_count);
+}
+
 static double task_trusted_flops(const struct gm_recipe *recipe,
                                  const struct gm_recipe_programs *programs, struct gm_task_id id)
 {
-    const struct gm_program *program = gm_graph_program(recipe, programs, id);
-    return program == NULL ? 0 : (double)gm_cost_trusted_flops(program);
+    return (double)gm_cost_task_flops(recipe, programs, id, true);
 }
 
 static double reductions_flops(const struct gm_recipe *recipe,
@@ -89,8 +118,11 @@ double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_
     const struct gm_task_id gradient = {GM_TASK_GRADIENT, 0, 0, 0};
     const double replays = (double)recipe->replay_ppm / GM_PPM;
     const double replicas = (double)recipe->replicate_ppm / GM_PPM;
-    const double task = (double)gm_program_flops(programs->gradient) * (1 + replicas) +
-                        task_trusted_flops(recipe, programs, gradient) * replays;
+    const double task =
+        recipe->site_count > 0
+            ? 0
+            : (double)gm_cost_task_flops(recipe, programs, gradient, false) * (1 + replicas) +
+                  task_trusted_flops(recipe, programs, gradient) * replays;
     const double step = task * recipe->shard_count + gm_cost_reduce_update_flops(recipe, programs);
     double sum = step * recipe->step_count;
     if (recipe->given_count < recipe->state_count)
@@ -107,4 +139,10 @@ uint64_t gm_cost_nano(uint64_t flops, uint64_t price, uint64_t *rest)
     const wide value = sum / GM_COST_UNIT;
     *rest = (uint64_t)(sum % GM_COST_UNIT);
     return value > GM_COST_NANO_MAX ? GM_COST_NANO_MAX : (uint64_t)value;
+}
+
+uint64_t gm_cost_max_nano(uint64_t flops, uint64_t price)
+{
+    uint64_t rest = 0;
+    return flops == 0 || price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
 }

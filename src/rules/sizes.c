@@ -102,6 +102,22 @@ static enum gm_status job_sizes_include_program(void *ctx, enum gm_task_kind kin
     return GM_OK;
 }
 
+/* A gradient task may cost more than one run of its program: a site runs that for each person in
+   each local step. A DiLoCo replica is left out, since it is billed as a segment. */
+static void job_sizes_include_gradients(const struct gm_recipe *recipe,
+                                        const struct gm_recipe_programs *programs,
+                                        struct gm_job_sizes *sizes)
+{
+    uint64_t *own = &sizes->flops[GM_TASK_GRADIENT],
+             *trusted = &sizes->trusted_flops[GM_TASK_GRADIENT];
+    for (uint32_t level = 0; !gm_diloco_is_outer(recipe) && level < gm_cost_gradient_levels(recipe);
+         level++) {
+        const struct gm_task_id id = {GM_TASK_GRADIENT, 0, level, 0};
+        *own = gm_u64_max(*own, gm_cost_task_flops(recipe, programs, id, false));
+        *trusted = gm_u64_max(*trusted, gm_cost_task_flops(recipe, programs, id, true));
+    }
+}
+
 /* Returns the size of the training data. Inputs and targets are often slices of one dataset, which
    then counts once. */
 static uint64_t data_bytes(const struct gm_slice fields[static GM_RECIPE_DATA_FIELDS])
@@ -134,6 +150,7 @@ enum gm_status gm_job_sizes_make(const struct gm_recipe *recipe,
     if (recipe->fed)
         out->data_bytes = gm_feed_bytes_max(recipe);
     GM_TRY(gm_job_programs_visit(programs, job_sizes_include_program, out, err));
+    job_sizes_include_gradients(recipe, programs, out);
     out->audit_flops = out->flops[recipe->fed ? GM_TASK_EVALUATE : GM_TASK_GRADIENT];
     return GM_OK;
 }

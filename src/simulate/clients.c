@@ -1,4 +1,5 @@
 /* The requests that buyers and the operator send to a simulated broker. These are never lost. */
+#include <assert.h>
 #include <string.h>
 
 #include "broker/state/table.h"
@@ -119,6 +120,16 @@ struct gm_key_public gm_simulate_buyer_key(const struct gm_market_sim *sim,
     return buyer;
 }
 
+struct gm_bytes gm_simulate_payees(const struct gm_market_sim *sim, uint32_t count,
+                                   struct gm_key_public out[static GM_PAYEES_MAX])
+{
+    const struct gm_simulate_options *options = &sim->options;
+    assert(count <= GM_PAYEES_MAX && count <= options->worker_count);
+    for (size_t i = 0; i < count; i++)
+        out[i] = sim->machines[(options->house_count + i) * options->slot_count].key.public_key;
+    return (struct gm_bytes){out->bytes, count * sizeof *out};
+}
+
 enum gm_status gm_simulate_job_submit(struct gm_market_sim *sim, size_t job, struct gm_error *err)
 {
     const struct gm_simulate_job *given = sim->jobs[job].given;
@@ -129,6 +140,8 @@ enum gm_status gm_simulate_job_submit(struct gm_market_sim *sim, size_t job, str
                    .budget_nano = given->budget_nano != 0 ? given->budget_nano : nano}};
     const struct gm_message *reply;
     const struct gm_key_public buyer = gm_simulate_buyer_key(sim, &sim->jobs[job]);
+    struct gm_key_public payees[GM_PAYEES_MAX];
+    message.submit.payees = gm_simulate_payees(sim, given->paid_count, payees);
     memcpy(message.submit.recipe, sim->jobs[job].name.bytes, GM_ROOT_BYTES);
     gm_store_u64(message.submit.request, job + 1);
     GM_TRY(buyer_admit(sim, &buyer, job, nano, err));

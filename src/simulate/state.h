@@ -435,6 +435,9 @@ enum gm_status gm_simulate_blob_stage(struct gm_sim_broker *at, const struct gm_
                                       struct gm_error *err) GM_MUST_USE;
 struct gm_key_public gm_simulate_buyer_key(const struct gm_market_sim *sim,
                                            const struct gm_sim_job *job);
+/* Writes the keys of the first `count` untrusted workers to `out`, and returns a view of them. */
+struct gm_bytes gm_simulate_payees(const struct gm_market_sim *sim, uint32_t count,
+                                   struct gm_key_public out[static GM_PAYEES_MAX]);
 /* Uploads all the blobs that the job needs. */
 enum gm_status gm_simulate_stage(struct gm_sim_broker *at, const struct gm_key_public *buyer,
                                  const struct gm_sim_job *job, struct gm_error *err) GM_MUST_USE;
@@ -505,6 +508,9 @@ enum gm_status gm_simulate_task_event_handle(struct gm_market_sim *sim,
 /* Returns the job's program that this task runs, or NULL if there is none. */
 const struct gm_program *gm_simulate_program_of(const struct gm_simulate_job *job,
                                                 const struct gm_task *task);
+/* Returns the operations that a worker counts for the task, whose program is `program`. */
+uint64_t gm_simulate_task_flops(const struct gm_simulate_job *job, const struct gm_program *program,
+                                const struct gm_task *task);
 
 /* ---- several devices of one worker computing a segment together (groups.c) ---- */
 /* Returns the device whose entry models the network link and disk that `machine` uses. */

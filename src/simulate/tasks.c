@@ -53,10 +53,9 @@ const struct gm_program *gm_simulate_program_of(const struct gm_simulate_job *jo
     return NULL;
 }
 
-/* Returns the task's FLOPs. In federated learning, a site runs the gradient program once per person
-   in each of its local steps. */
-static uint64_t flops_of(const struct gm_simulate_job *job, const struct gm_program *program,
-                         const struct gm_task *task)
+/* In federated learning, a site runs the gradient program once per person in each local step. */
+uint64_t gm_simulate_task_flops(const struct gm_simulate_job *job, const struct gm_program *program,
+                                const struct gm_task *task)
 {
     if (task->profile != GM_PROFILE_PRIVATE || task->sum.part > GM_SECAGG_MASK)
         return gm_program_flops(program);
@@ -158,7 +157,7 @@ static enum gm_status task_compute(struct gm_market_sim *sim, uint32_t index,
     hand->copied = false;
     hand->answer = (struct gm_worker_answer){.size_bytes = 0};
     hand->done = (struct gm_worker_done){
-        .flops = hand->job != NULL ? flops_of(hand->job->given, hand->program, task)
+        .flops = hand->job != NULL ? gm_simulate_task_flops(hand->job->given, hand->program, task)
                                    : gm_program_flops(hand->program),
         .has_trace = gm_profile_is_exact(task->profile)};
     task_behavior_choose(sim, index, task, actions->by_processor);

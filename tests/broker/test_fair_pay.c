@@ -18,8 +18,8 @@ static const uint64_t ALL_NANO = UINT64_C(1) << 50;
 
 static uint8_t next_request;
 
-static void market_open(struct story *story, uint64_t price, enum gm_profile profile,
-                        uint32_t replay_first)
+static void market_open_with_budget(struct story *story, uint64_t price, enum gm_profile profile,
+                                    uint32_t replay_first, uint64_t budget_nano)
 {
     struct gm_lab_options options = story_usual;
     struct gm_desk *desk = &story->desk;
@@ -37,10 +37,16 @@ static void market_open(struct story *story, uint64_t price, enum gm_profile pro
     memcpy(credit.credit.key, desk->keys[GM_DESK_REQUESTER].public_key.bytes, GM_KEY_BYTES);
     if (price != 0) {
         cr_assert_eq(gm_desk_ask(desk, OPERATOR, &credit)->type, GM_MESSAGE_OK);
-        desk->budget_nano = ALL_NANO / 2;
+        desk->budget_nano = budget_nano;
     }
     desk->payees = (struct gm_bytes){desk->keys[GM_DESK_OTHER].public_key.bytes, GM_KEY_BYTES};
     story_submit(story);
+}
+
+static void market_open(struct story *story, uint64_t price, enum gm_profile profile,
+                        uint32_t replay_first)
+{
+    market_open_with_budget(story, price, profile, replay_first, ALL_NANO / 2);
 }
 
 static struct gm_msg_account account_fetch(struct story *story, int who)
@@ -377,4 +383,28 @@ Test(fair_pay, there_is_no_backup_beyond_redo)
     cr_assert_eq(lease_ask(&story, GM_DESK_HOUSE, false)->type, GM_MESSAGE_LEASE_NONE);
     (void)gm_desk_upload(&story.desk, GM_DESK_WORKER, &slow);
     pay_check_and_job_finish(&story, &slow, 2 * story_flops(&story), 0);
+}
+
+/* An earlier release reserved too little for a site's round, and stored such leases. */
+Test(fair_pay, a_stored_lease_that_its_budget_cannot_pay_gets_what_is_left)
+{
+    enum { BUDGET_NANO = 1000 };
+    struct story story;
+    struct gm_desk *desk = &story.desk;
+    market_open_with_budget(&story, PRICE / 1000, GM_PROFILE_FAST, 0, BUDGET_NANO);
+    story_begin(&story, GM_DESK_OTHER, ++next_request);
+    const struct gm_broker_id id = gm_broker_id_of(story.work.lease);
+    struct gm_broker_lease *lease = gm_broker_lease_find(desk->broker, &id);
+    lease->price = BUDGET_NANO * GM_COST_UNIT;
+    gm_broker_mark_set(&lease->mark);
+    gm_desk_tick(desk, 1);
+    gm_desk_restart(desk);
+    const uint64_t left = BUDGET_NANO - desk->broker->jobs[0]->budget.spent_nano;
+    cr_assert_eq(gm_desk_attest(desk, GM_DESK_OTHER, &story.work)->type, GM_MESSAGE_RECEIPT);
+    cr_assert_eq(gm_desk_upload(desk, GM_DESK_OTHER, &story.work)->verdict.state,
+                 GM_VERDICT_ACCEPTED);
+    gm_desk_restart(desk);
+    cr_assert_leq(left - account_fetch(&story, GM_DESK_OTHER).held_nano, 2);
+    cr_assert(gm_desk_job(desk, story.job).reasons & gm_reason_bit(GM_REASON_NEEDS_CREDITS));
+    story_fini(&story);
 }

@@ -9,10 +9,11 @@
 #include "broker/state/table.h"
 #include "desk.h"
 #include "job/card.h"
+#include "job/cost.h"
 #include "job/secagg.h"
 #include "trust/token/token_lease.h"
 
-enum { SITES = 40, NONE = -1 };
+enum { SITES = 40, NONE = -1, OPERATOR = 1, PLENTY_NANO = 1000000000 };
 
 struct scene {
     struct gm_desk desk;
@@ -20,7 +21,18 @@ struct scene {
     uint8_t request;
 };
 
-static void scene_open(struct scene *s)
+static void job_credit(struct scene *s, uint64_t nano)
+{
+    struct gm_message budget = {
+        .type = GM_MESSAGE_BUDGET,
+        .budget = {.nano = nano, .price_max = GM_AS_IT_IS, .redo_ppm = GM_AS_IT_IS}};
+    budget.budget.request[0] = ++s->request;
+    memcpy(budget.budget.job, s->desk.broker->jobs[0]->id.bytes, GM_ID_BYTES);
+    cr_assert_eq(gm_desk_ask(&s->desk, GM_DESK_REQUESTER, &budget)->type, GM_MESSAGE_OK);
+}
+
+/* With a price, the job pays GM_DESK_WORKER, and its budget covers only its initialisation. */
+static void priced_scene_open(struct scene *s, uint64_t price)
 {
     static const struct gm_lab_options options = {.name = "sites",
                                                   .seed = 1,
@@ -28,15 +40,34 @@ static void scene_open(struct scene *s)
                                                   .shard_count = SITES,
                                                   .checkpoint_every = 1,
                                                   .secure = true,
+                                                  .shard_samples = 1000,
+                                                  .local_steps = 10,
                                                   .diverge_step = UINT32_MAX};
     uint8_t job[GM_ID_BYTES];
     s->request = 0;
     gm_lab_init(&s->lab, &options);
     gm_desk_init(&s->desk);
     s->desk.config.leases_per_slot = SITES;
+    s->desk.config.price = price;
     gm_desk_restart(&s->desk);
+    if (price != 0) {
+        const struct gm_task_id init = {.kind = GM_TASK_INIT};
+        struct gm_message credit = {.type = GM_MESSAGE_CREDIT,
+                                    .credit = {.request = {1}, .nano = PLENTY_NANO}};
+        memcpy(credit.credit.key, s->desk.keys[GM_DESK_REQUESTER].public_key.bytes, GM_KEY_BYTES);
+        cr_assert_eq(gm_desk_ask(&s->desk, OPERATOR, &credit)->type, GM_MESSAGE_OK);
+        s->desk.budget_nano = gm_cost_max_nano(
+            gm_cost_task_flops(&s->lab.recipe, &s->lab.programs, init, true), price);
+        s->desk.payees =
+            (struct gm_bytes){s->desk.keys[GM_DESK_WORKER].public_key.bytes, GM_KEY_BYTES};
+    }
     gm_desk_submit(&s->desk, &s->lab, job);
     cr_assert_eq(gm_desk_work(&s->desk, GM_DESK_HOUSE, &s->lab, ++s->request), GM_VERDICT_ACCEPTED);
+}
+
+static void scene_open(struct scene *s)
+{
+    priced_scene_open(s, 0);
 }
 
 static void scene_close(struct scene *s)
@@ -175,5 +206,23 @@ Test(sites, the_house_stands_in_after_half_a_minute_and_nobody_else_does)
     gm_desk_tick(&s.desk, 1000);
     cr_assert_eq(site_shard_lease(&s, GM_DESK_OTHER, NULL, 0), NONE);
     cr_assert_eq(site_shard_lease(&s, GM_DESK_HOUSE, NULL, 0), 1);
+    scene_close(&s);
+}
+
+Test(sites, a_round_that_the_budget_cannot_pay_waits_and_makes_no_site_late)
+{
+    const struct gm_task_id round = {.kind = GM_TASK_GRADIENT};
+    struct scene s;
+    priced_scene_open(&s, GM_COST_UNIT);
+    job_credit(&s, gm_graph_flops(&s.lab.recipe, &s.lab.programs, round) / 2);
+    for (int second = 0; second < 60; second++) {
+        gm_desk_tick(&s.desk, 1000);
+        sites_connect(&s, SITES);
+    }
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_WORKER, s.lab.recipe.sites, 1), NONE);
+    cr_assert(status_has(&s, "waits for credits"));
+    job_credit(&s, PLENTY_NANO / 2);
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_HOUSE, NULL, 0), NONE, "the wait is not lateness");
+    cr_assert_eq(site_shard_lease(&s, GM_DESK_WORKER, s.lab.recipe.sites, 1), 0);
     scene_close(&s);
 }

@@ -41,6 +41,8 @@ enum {
     X(PAID_SEGMENT, "honest segments found paid")                                                  \
     X(PAID_REPLICA, "honest replicas of DiLoCo found paid")                                        \
     X(CLEAN_FEDERATED, "federated jobs that were done")                                            \
+    X(PAID_SITE, "rounds of sites found paid")                                                     \
+    X(SITES_SHORT, "times that the budget for paid sites ran short")                               \
     X(CLEAN_FED, "clean fed jobs whose answers were compared")                                     \
     X(FEED_REPEATED, "feeds that were sent again")                                                 \
     X(REPORT, "reports of confirmed steps compared with signatures")                               \
@@ -154,6 +156,8 @@ struct gm_faults_buyer {
     uint64_t dead_until_ms; /* The buyer is down, and sends its job no data before this time. */
     /* The buyer's choice about doubtful steps. With 0, it raises --redo where that helps. */
     uint64_t recheck;
+    struct gm_key_public payees[GM_PAYEES_MAX]; /* the sites that the buyer pays */
+    uint32_t payee_count;
 };
 
 enum { GM_FAULTS_FED_STEPS_MAX = 16 };

@@ -93,6 +93,9 @@ static void buyer_make(struct gm_faults *faults, struct gm_faults_buyer *buyer)
     const struct gm_recipe *recipe = &faults->sim->options.labs[buyer - faults->buyers].recipe;
     if (recipe->fed && gm_faults_random_below(faults, 2) == 0)
         buyer->stop_step = (uint32_t)gm_faults_random_below(faults, recipe->step_count);
+    if (recipe->site_count > 0)
+        buyer->payee_count = (uint32_t)gm_faults_random_below(faults, recipe->site_count + 1);
+    (void)gm_simulate_payees(&faults->sim->market, buyer->payee_count, buyer->payees);
     gm_sim_admit(faults->sim, &buyer->key, GM_ROLE_BUYER);
     credit_add(faults, &buyer->key, FUNDS_NANO, false);
 }
@@ -157,11 +160,14 @@ void gm_faults_money_command_add(struct gm_faults *faults)
 
 /* ---- buyers ---- */
 
-/* Returns a random budget between half and twice the job's estimated cost. */
+/* Returns a random budget between half and twice the job's estimated cost. Of the sites' pay it
+   counts only one round, so that their budgets run short in the middle of a round too. */
 static uint64_t random_budget_nano(struct gm_faults *faults, size_t buyer)
 {
     const struct gm_lab *lab = &faults->sim->options.labs[buyer];
-    const uint64_t flops = (uint64_t)gm_cost_job_flops(&lab->recipe, &lab->programs);
+    const uint64_t flops = (uint64_t)(gm_cost_job_flops(&lab->recipe, &lab->programs) +
+                                      gm_cost_sites_flops(&lab->recipe, &lab->programs,
+                                                          faults->buyers[buyer].payee_count));
     uint64_t rest = 0;
     const uint64_t nano = gm_cost_nano(flops, faults->sim->options.price, &rest);
     return nano == 0 ? 0
@@ -171,10 +177,13 @@ static uint64_t random_budget_nano(struct gm_faults *faults, size_t buyer)
 
 static void submit_add(struct gm_faults *faults, size_t buyer)
 {
+    const struct gm_faults_buyer *own = &faults->buyers[buyer];
     struct gm_msg_submit *submit =
-        &command_add(faults, &faults->buyers[buyer].key, buyer, GM_MESSAGE_SUBMIT)->submit;
-    *submit = (struct gm_msg_submit){.budget_nano = random_budget_nano(faults, buyer),
-                                     .redo_ppm = faults->buyers[buyer].redo_ppm};
+        &command_add(faults, &own->key, buyer, GM_MESSAGE_SUBMIT)->submit;
+    *submit = (struct gm_msg_submit){
+        .budget_nano = random_budget_nano(faults, buyer),
+        .redo_ppm = own->redo_ppm,
+        .payees = {own->payees->bytes, own->payee_count * sizeof *own->payees}};
     memcpy(submit->recipe, faults->sim->options.labs[buyer].recipe_root.bytes, GM_ROOT_BYTES);
     gm_sim_random_bytes(faults->sim, submit->request, GM_ID_BYTES);
 }
@@ -214,6 +223,7 @@ static void running_job_manage(struct gm_faults *faults, struct gm_faults_job *j
     } else if (has_reason(info, GM_REASON_NEEDS_CREDITS)) {
         struct gm_msg_budget *budget = budget_add(faults, job);
         budget->nano = random_budget_nano(faults, job->buyer);
+        faults->counts[GM_FAULTS_SITES_SHORT] += faults->buyers[job->buyer].payee_count > 0;
     } else if (has_reason(info, GM_REASON_NEEDS_OWNER) && info->doubtful_steps != 0 &&
                faults->buyers[job->buyer].recheck != 0 && !job->decided) {
         job->decided = true;

@@ -80,15 +80,18 @@ static void task_observe(const struct gm_faults *faults, struct gm_bytes encodin
 {
     struct gm_task task;
     cr_assert_eq(gm_task_decode(encoding, &task, NULL), GM_OK);
-    const struct gm_program *program =
-        gm_simulate_program_of(gm_faults_job_of(faults, lease)->given, &task);
+    const struct gm_simulate_job *job = gm_faults_job_of(faults, lease)->given;
+    const struct gm_program *program = gm_simulate_program_of(job, &task);
     lease->step = task.step;
     lease->taint = gm_fake_task_inputs_taint_max(&task);
-    lease->flops =
-        lease->holder->trusted ? gm_cost_trusted_flops(program) : gm_program_flops(program);
+    lease->flops = lease->holder->trusted ? gm_cost_trusted_flops(program)
+                                          : gm_simulate_task_flops(job, program, &task);
     for (uint32_t i = 0; i < task.input_count; i++) {
+        const struct gm_slice *slice = &task.inputs[i].slice;
+        /* The tasks of a round's sites differ only in their datasets. */
         if (task.inputs[i].kind == GM_TASK_INPUT_SLICE)
-            lease->position = task.inputs[i].slice.position;
+            lease->position = task.profile == GM_PROFILE_PRIVATE ? gm_load_u64(slice->root.bytes)
+                                                                 : slice->position;
     }
     /* A secure-aggregation task that stands in for an absent site reads no data, so the phase and
        the site identify these tasks. */

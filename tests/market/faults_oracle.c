@@ -276,6 +276,15 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
                         index);
 }
 
+static bool is_named_for_pay(const struct gm_faults *faults, const struct gm_faults_lease *lease)
+{
+    const struct gm_faults_buyer *buyer = &faults->buyers[faults->jobs[lease->job].buyer];
+    bool named = false;
+    for (uint32_t i = 0; i < buyer->payee_count; i++)
+        named |= gm_key_public_equal(&buyer->payees[i], &lease->holder->key.public_key);
+    return named;
+}
+
 void gm_faults_pay_check(struct gm_faults *faults)
 {
     for (size_t i = 0; i < faults->posting_count; i++) {
@@ -299,15 +308,19 @@ void gm_faults_pay_check(struct gm_faults *faults)
     }
     for (size_t i = 0; !faults->sim->options.pool && i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
-        /* Federated sites are not paid, and a rerun in a dispute is paid only to its winner. */
-        if (lease->holder->trusted || lease->holder->liar ||
-            gm_faults_job_of(faults, lease)->recipe.site_count != 0 ||
-            lease->purpose == GM_SEGMENT_DISPUTE)
+        const bool at_site = gm_faults_job_of(faults, lease)->recipe.site_count != 0;
+        /* A rerun in a dispute is paid only to its winner. */
+        if (lease->holder->trusted || lease->holder->liar || lease->purpose == GM_SEGMENT_DISPUTE)
             continue;
+        if (at_site && !is_named_for_pay(faults, lease)) {
+            GM_FAULTS_CHECK(faults, lease->price == 0, "pay: lease %zu pays an unnamed site", i);
+            continue;
+        }
         GM_FAULTS_CHECK(faults, lease->price != 0, "pay: lease %zu has no price", i);
         if (lease->pay_count == 0)
             unpaid_check(faults, lease);
-        faults->counts[lease->purpose == 0 ? GM_FAULTS_PAID
+        faults->counts[at_site               ? GM_FAULTS_PAID_SITE
+                       : lease->purpose == 0 ? GM_FAULTS_PAID
                        : gm_diloco_is_outer(&gm_faults_job_of(faults, lease)->recipe)
                            ? GM_FAULTS_PAID_REPLICA
                            : GM_FAULTS_PAID_SEGMENT] += lease->pay_count;

@@ -186,11 +186,11 @@ void gm_lab_recipe_add(struct gm_lab *lab)
 }
 
 /* Names of data that is nowhere, and whose it is. */
-static void sites_make(struct gm_recipe *recipe, bool secure)
+static void sites_make(struct gm_recipe *recipe, bool secure, uint32_t local_steps)
 {
     recipe->profile = GM_PROFILE_PRIVATE;
     recipe->clip = 1;
-    recipe->local = (struct gm_local_steps){1, 1, 0};
+    recipe->local = (struct gm_local_steps){local_steps != 0 ? local_steps : 1, 1, 0};
     recipe->site_count = recipe->shard_count;
     recipe->sites = calloc(recipe->site_count, sizeof *recipe->sites);
     recipe->keys = secure ? calloc(recipe->site_count, sizeof *recipe->keys) : NULL;
@@ -280,7 +280,7 @@ void gm_lab_init(struct gm_lab *lab, const struct gm_lab_options *options)
     if (options->evaluate_every != 0 && options->evaluate_tasks > 1)
         evaluation_divide(recipe, options->evaluate_tasks);
     if (options->secure || options->sites)
-        sites_make(recipe, options->secure);
+        sites_make(recipe, options->secure, options->local_steps);
     if (options->given) {
         recipe->given_count = recipe->param_count;
         recipe->given = calloc(recipe->given_count, sizeof *recipe->given);

@@ -289,6 +289,8 @@ static void random_job_init(struct gm_lab *lab, uint64_t *state, size_t index, e
         job.update_fanin = 1;
         job.sites = true;
         job.secure = random_below(state, 2) == 0;
+        job.local_steps = 1 + (uint32_t)(job.seed % 20);
+        job.shard_samples = 2 + (uint32_t)(job.seed / 20 % 2000);
     } else if (job.seed % 4 == 0) { /* A quarter of these jobs may stop early. */
         job.evaluate_every = 1;
         job.patience = 2;

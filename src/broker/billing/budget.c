@@ -26,21 +26,19 @@ static uint64_t budget_left_nano(const struct gm_broker *broker, const struct gm
     return gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes));
 }
 
-/* Returns the cost of `flops` operations at `price`, rounded up. */
-static uint64_t flops_cost_nano(uint64_t flops, uint64_t price)
+static size_t payee_count(const struct gm_broker_job *job)
 {
-    uint64_t rest = 0;
-    return flops == 0 || price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
+    return job->payees.size_bytes / GM_KEY_SIZE;
 }
 
-/* Returns the most that a task can cost. A gradient may be paid three times: to its worker, for a
-   second run, and for a trusted worker's replay. Other tasks run once, on a trusted worker. */
+/* Returns the most that a task can cost. A gradient may be paid to its worker, for a second run,
+   and for a trusted worker's replay. Other tasks run once, on a trusted worker. */
 static uint64_t task_cost_max_nano(const struct gm_broker_job *job, enum gm_task_kind kind,
                                    uint64_t price)
 {
-    const uint64_t trusted = flops_cost_nano(job->sizes.trusted_flops[kind], price);
-    return kind == GM_TASK_GRADIENT ? 2 * flops_cost_nano(job->sizes.flops[kind], price) + trusted
-                                    : trusted;
+    return gm_cost_reserved_runs(&job->recipe, kind, payee_count(job)) *
+               gm_cost_max_nano(job->sizes.flops[kind], price) +
+           gm_cost_max_nano(job->sizes.trusted_flops[kind], price);
 }
 
 /* Returns what a task may still cost while it runs or its result waits to be checked. */
@@ -60,6 +58,9 @@ static double job_paid_flops(const struct gm_broker_job *job)
     const struct gm_recipe owing =
         gm_audit_recipe_owing(&job->recipe, gm_audit_owed_ppm(job->unreached.ppm));
     const struct gm_recipe *recipe = &owing;
+    if (recipe->site_count > 0 && job->loaded)
+        return job->whole_flops +
+               recipe->step_count * gm_cost_sites_flops(recipe, &job->programs, payee_count(job));
     if (!job->segments.chosen || !gm_broker_unit(job)->chained)
         return job->whole_flops;
     const double replayed = fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
@@ -209,7 +210,7 @@ enum gm_status gm_broker_discarded_work_charge(struct gm_broker *broker, struct 
         job->recheck.approved_nano =
             gm_u64_min(job->recheck.approved_nano, job->budget.redone_nano);
     return redo_cost_add(broker, job,
-                         flops_cost_nano(flops, job->budget.priced ? gm_broker_price(broker) : 0));
+                         gm_cost_max_nano(flops, job->budget.priced ? gm_broker_price(broker) : 0));
 }
 
 uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job)
@@ -247,8 +248,8 @@ static uint64_t segments_reserved_nano(const struct gm_broker_job *job, bool res
                             (gm_broker_is_parallel_replay(job, segment) ||
                              gm_broker_state_doubtful(job, gm_broker_segment_step(segment))));
         if (rests || !resting)
-            sum += flops_cost_nano(gm_broker_segment_reserve_flops(job, segment),
-                                   segment->lease->price);
+            sum += gm_cost_max_nano(gm_broker_segment_reserve_flops(job, segment),
+                                    segment->lease->price);
     }
     return sum;
 }
@@ -303,13 +304,25 @@ uint64_t gm_broker_need_nano(const struct gm_broker *broker, const struct gm_bro
     const uint64_t flops = segment_least_flops(job, kind);
     if (flops == 0)
         return task_cost_max_nano(job, kind, price);
-    return flops_cost_nano(flops, price) * (job->recipe.replicate_ppm == GM_PPM ? 2 : 1);
+    return gm_cost_max_nano(flops, price) * (job->recipe.replicate_ppm == GM_PPM ? 2 : 1);
 }
 
 bool gm_broker_budget_affords(const struct gm_broker *broker, const struct gm_broker_job *job,
                               uint64_t flops, uint64_t price)
 {
-    return flops_cost_nano(flops, price) <= budget_left_nano(broker, job);
+    return gm_cost_max_nano(flops, price) <= budget_left_nano(broker, job);
+}
+
+uint64_t gm_broker_budget_payable_price(const struct gm_broker *broker,
+                                        const struct gm_broker_job *job, uint64_t flops,
+                                        uint64_t price)
+{
+    __extension__ typedef unsigned __int128 wide;
+    if (gm_broker_budget_affords(broker, job, flops, price))
+        return price;
+    /* One nano-credit is kept for the fraction that the worker carries over from earlier pay. */
+    const uint64_t nano = gm_u64_saturating_sub(budget_left_nano(broker, job), 1);
+    return (uint64_t)((wide)nano * GM_COST_UNIT / flops);
 }
 
 bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm_broker_job *job)
@@ -337,16 +350,16 @@ static uint64_t next_task_cost_nano(const struct gm_broker *broker, const struct
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         if (segment->owed && gm_broker_second_run_wanted(broker, job, segment))
-            most = gm_u64_max(most, flops_cost_nano(gm_broker_second_run_flops(job, segment),
-                                                    gm_broker_price(broker)));
+            most = gm_u64_max(most, gm_cost_max_nano(gm_broker_second_run_flops(job, segment),
+                                                     gm_broker_price(broker)));
     }
     uint64_t least = most == 0 ? UINT64_MAX : most;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         if (segment->lease->price == 0 && segment->second == GM_BROKER_SECOND_REQUIRED &&
             gm_broker_second_run_wanted(broker, job, segment))
-            least = gm_u64_min(least, flops_cost_nano(gm_broker_second_run_flops(job, segment),
-                                                      gm_broker_price(broker)));
+            least = gm_u64_min(least, gm_cost_max_nano(gm_broker_second_run_flops(job, segment),
+                                                       gm_broker_price(broker)));
     }
     return least;
 }
@@ -426,10 +439,10 @@ static uint64_t open_leases_pay_nano(const struct gm_broker *broker,
         if (lease->price != 0 && gm_broker_id_equal(&lease->job, &job->id) &&
             !gm_broker_is_house(broker, &lease->key) &&
             (gm_broker_lease_open(lease) || lease->verdict == GM_VERDICT_PENDING))
-            sum += flops_cost_nano(lease->segment != NULL
-                                       ? gm_broker_segment_reserve_flops(job, lease->segment)
-                                       : job->sizes.flops[lease->task.kind],
-                                   lease->price);
+            sum += gm_cost_max_nano(lease->segment != NULL
+                                        ? gm_broker_segment_reserve_flops(job, lease->segment)
+                                        : job->sizes.flops[lease->task.kind],
+                                    lease->price);
     }
     return sum;
 }
@@ -440,10 +453,11 @@ enum gm_status gm_broker_trusted_work_charge(struct gm_broker *broker, struct gm
     struct gm_broker_budget *budget = &job->budget;
     if (lease->price == 0)
         return GM_OK;
-    const struct gm_program *program = gm_graph_program(&job->recipe, &job->programs, lease->task);
-    uint64_t nano = gm_cost_nano(lease->segment != NULL ? gm_broker_lease_flops(job, lease)
-                                                        : gm_cost_trusted_flops(program),
-                                 lease->price, &budget->rest);
+    uint64_t nano =
+        gm_cost_nano(lease->segment != NULL
+                         ? gm_broker_lease_flops(job, lease)
+                         : gm_cost_task_flops(&job->recipe, &job->programs, lease->task, true),
+                     lease->price, &budget->rest);
     const uint64_t spare =
         gm_u64_saturating_sub(usable_budget_nano(broker, job), open_leases_pay_nano(broker, job));
     nano = nano < spare ? nano : spare;

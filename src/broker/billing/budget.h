@@ -49,6 +49,10 @@ enum gm_status gm_broker_trusted_work_charge(struct gm_broker *broker, struct gm
 /* Returns whether the job's remaining budget pays for `flops` operations at `price`. */
 bool gm_broker_budget_affords(const struct gm_broker *broker, const struct gm_broker_job *job,
                               uint64_t flops, uint64_t price);
+/* Returns `price`, or the highest lower one at which the remaining budget pays for `flops`. */
+uint64_t gm_broker_budget_payable_price(const struct gm_broker *broker,
+                                        const struct gm_broker_job *job, uint64_t flops,
+                                        uint64_t price);
 /* Returns whether the job's budget still covers all that is reserved for work under way. */
 bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm_broker_job *job);
 /* Adds a payment that is about to be made to the job's spending. During a recheck it also counts as

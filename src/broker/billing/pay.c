@@ -30,8 +30,8 @@ static_assert(GM_COST_NANO_MAX <= GM_BROKER_CREDITS_MAX_NANO, "any pay fits into
 
 __extension__ typedef unsigned __int128 wide;
 
-/* Returns whether the job's owner has named this key to be paid for fast/1 work, which nobody can
-   verify. */
+/* Returns whether the job's owner has named this key to be paid for work that nobody can verify:
+   gradients under fast/1, and a site's tasks. */
 static bool is_payee(const struct gm_broker_job *job, const struct gm_key_public *key)
 {
     for (size_t at = 0; at < job->payees.size_bytes; at += GM_KEY_SIZE) {

@@ -42,19 +42,18 @@ uint64_t gm_broker_price_next(uint64_t price, uint64_t day_price,
 /* ---- supply and demand in a pricing period ---- */
 
 /* Returns the operations of the job's ready gradient tasks that it can afford and no worker has
-   taken. */
+   taken. A site's tasks do not count, since no price brings another worker for them. */
 static uint64_t waiting_flops(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     uint64_t ready = 0;
-    uint64_t rest = 0;
     if (job->state != GM_JOB_RUNNING || job->broken || !job->budget.priced ||
-        gm_broker_segment_tip(job) != NULL)
+        job->recipe.site_count > 0 || gm_broker_segment_tip(job) != NULL)
         return 0;
     for (size_t i = 0; i < job->task_count; i++)
         ready +=
             job->tasks[i]->state == GM_BROKER_READY && job->tasks[i]->id.kind == GM_TASK_GRADIENT;
     const uint64_t task = job->sizes.flops[GM_TASK_GRADIENT];
-    const uint64_t value = gm_cost_nano(task, gm_broker_price(broker), &rest) + 1;
+    const uint64_t value = gm_u64_max(1, gm_cost_max_nano(task, gm_broker_price(broker)));
     const uint64_t paid = gm_broker_spare_nano(broker, job) / value;
     return (ready < paid ? ready : paid) * task;
 }

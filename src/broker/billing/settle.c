@@ -137,6 +137,23 @@ static bool is_payable(const struct gm_broker *broker, const struct gm_broker_jo
            (!rerun || gm_broker_budget_shortfall_nano(broker, job) == 0);
 }
 
+/* Lowers the lease's price to what its job's budget holds. A broker that an earlier release stored
+   may have a lease for which too little was reserved, and an overdraft would stop all jobs. */
+static enum gm_status price_fit_to_budget(struct gm_broker *broker, const struct gm_broker_job *job,
+                                          struct gm_broker_lease *lease)
+{
+    char hex[GM_KEY_HEX_SIZE];
+    const uint64_t promised = lease->price;
+    lease->price =
+        gm_broker_budget_payable_price(broker, job, gm_broker_lease_flops(job, lease), promised);
+    if (lease->price == promised)
+        return GM_OK;
+    return gm_broker_out_line(
+        broker->out, GM_LOG_WARN,
+        "job %s: its budget cannot pay a lease of key %s in full; the key gets what is left",
+        job->recipe.name, gm_key_public_hex(hex, &lease->key));
+}
+
 enum gm_status gm_broker_lease_settle(struct gm_broker *broker, struct gm_broker_lease *lease,
                                       enum gm_settlement outcome)
 {
@@ -149,6 +166,8 @@ enum gm_status gm_broker_lease_settle(struct gm_broker *broker, struct gm_broker
         return GM_OK; /* A banned key's lease is voided later, together with its task. */
     if (outcome == GM_SETTLE_SEGMENT && !is_payable(broker, job, lease))
         lease->price = 0;
+    if ((rule.effects & PAY) && !gm_broker_is_house(broker, &lease->key))
+        GM_TRY(price_fit_to_budget(broker, job, lease));
 
     lease->verdict = rule.verdict;
     lease->over_mono_ms = broker->event->now.mono_ms;

@@ -134,16 +134,10 @@ double gm_broker_provider_shard_ms(const struct gm_broker *broker, const struct 
 
 /* ---- second runs ---- */
 
-static uint64_t flops_cost_nano(uint64_t flops, uint64_t price)
-{
-    uint64_t rest = 0;
-    return price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
-}
-
 uint64_t gm_broker_steps_nano(const struct gm_broker_job *job, uint32_t first, uint32_t count,
                               uint64_t price)
 {
-    return flops_cost_nano(
+    return gm_cost_max_nano(
         gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first, count), price);
 }
 
@@ -153,9 +147,9 @@ bool gm_broker_second_run_affordable(const struct gm_broker *broker,
 {
     const uint64_t flops = gm_broker_second_run_flops(job, segment);
     const uint64_t there = gm_broker_second_run_needs_reserve(job, segment)
-                               ? flops_cost_nano(flops, segment->lease->price)
+                               ? gm_cost_max_nano(flops, segment->lease->price)
                                : 0;
-    const uint64_t needed = flops_cost_nano(flops, gm_broker_segment_price(broker, job));
+    const uint64_t needed = gm_cost_max_nano(flops, gm_broker_segment_price(broker, job));
     return needed <= there || needed - there <= gm_broker_spare_nano(broker, job);
 }
 

@@ -5,11 +5,13 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/billing/budget.h"
 #include "broker/state/absence.h"
 #include "broker/state/list.h"
 #include "broker/state/members.h"
 #include "broker/state/table.h"
 #include "job/card.h"
+#include "job/cost.h"
 #include "job/secagg.h"
 
 enum { SITE_WAIT_MS = 30000, SITE_AWAY_WAIT_MS = 5000, SITES_NAMED_MAX = 12 };
@@ -68,11 +70,6 @@ size_t gm_broker_sites_skip(const struct gm_broker_job *job, size_t at)
 
 /* ---- late sites ---- */
 
-static uint32_t site_tasks_per_round(const struct gm_broker_job *job)
-{
-    return job->recipe.keys != NULL ? 2 : 1;
-}
-
 /* Whether a site's task is overdue. `away` means that the site missed its previous task. */
 static bool is_site_task_overdue(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  uint32_t level, bool away)
@@ -92,7 +89,7 @@ static bool stands_in_for_late_site(const struct gm_broker *broker, const struct
     const bool away = job->federation.away_count > 0;
     return gm_broker_is_house(broker, &request->key) &&
            (is_site_task_overdue(broker, job, 0, away) ||
-            is_site_task_overdue(broker, job, site_tasks_per_round(job) - 1, away));
+            is_site_task_overdue(broker, job, gm_cost_gradient_levels(&job->recipe) - 1, away));
 }
 
 static bool has_missed(const struct gm_broker_job *job, uint32_t site)
@@ -206,6 +203,9 @@ void gm_broker_sites_tick(struct gm_broker *broker)
         for (size_t j = 0; j < broker->parked_count; j++)
             sites_mark_seen(broker, job, &broker->parked[j]);
         quorum_state_update(broker, job);
+        /* A site is not late while the budget keeps its task from being leased. */
+        if (gm_broker_need_nano(broker, job, GM_TASK_GRADIENT) > gm_broker_spare_nano(broker, job))
+            job->federation.gathered_mono_ms = broker->event->now.mono_ms;
     }
 }
 
@@ -359,7 +359,7 @@ struct gm_broker_task *gm_broker_site_pick(const struct gm_broker *broker,
 {
     if (awaits_quorum(job))
         return NULL;
-    for (uint32_t level = 0; level < site_tasks_per_round(job); level++) {
+    for (uint32_t level = 0; level < gm_cost_gradient_levels(&job->recipe); level++) {
         for (uint32_t i = 0; i < request->site_count; i++) {
             struct gm_broker_task *task = dataset_task_pick(job, &request->sites[i], level);
             if (task != NULL)

@@ -7,12 +7,12 @@
 #include "broker/state/absence.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/table.h"
+#include "job/cost.h"
 #include "trust/blake3/blake3.h"
 
 uint64_t gm_broker_task_flops(const struct gm_broker_job *job, struct gm_task_id id)
 {
-    uint64_t flops = gm_graph_flops(&job->recipe, &job->programs, id);
-    return flops == 0 ? 1 : flops;
+    return gm_cost_task_flops(&job->recipe, &job->programs, id, false);
 }
 
 uint64_t gm_broker_lease_flops(const struct gm_broker_job *job, const struct gm_broker_lease *lease)

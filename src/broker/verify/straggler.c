@@ -95,10 +95,7 @@ static bool is_overdue(const struct gm_broker *broker, const struct gm_broker_jo
 /* Returns the lease's pay in nano-credits, rounded up. */
 static uint64_t lease_pay_nano(const struct gm_broker_job *job, const struct gm_broker_lease *lease)
 {
-    uint64_t rest = 0;
-    return lease->price == 0
-               ? 0
-               : gm_cost_nano(gm_broker_task_flops(job, lease->task), lease->price, &rest) + 1;
+    return gm_cost_max_nano(gm_broker_task_flops(job, lease->task), lease->price);
 }
 
 /* Returns whether the job can afford to pay for this task twice. All double payments must stay
