@@ -27,12 +27,13 @@ background() { # LOG ARGS: a process that runs until the script exits
     started="$started $!"
 }
 
-cp "$example"/config.json "$example"/policy.json "$example"/job.json .
+cp "$example"/config.json "$example"/job.json .
 python3 "$example"/make_*.py data
 ln -s data/public public
 for key in broker house me site1 site2 site3; do
     "$gradmill" key new $key.key >/dev/null
 done
+sed "s/BUYER/$(tail -n 1 me.key.pub)/" "$example"/policy.json >policy.json
 export GRADMILL_PRIORITY=normal # these workers need not wait for other programs
 export GRADMILL_BROKER="tcp://127.0.0.1:$port" GRADMILL_BROKER_KEY=broker.key.pub
 

@@ -2,17 +2,20 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "base/file.h"
 #include "base/mem.h"
 #include "core/task.h"
 #include "model/json.h"
 #include "tlog/note.h"
+#include "trust/blake3/blake3.h"
 
 enum { PROGRAMS_MAX = 256 };
 
 struct fields {
     struct gm_site_policy policy;
-    const json_t *programs, *peers, *witness, *columns;
+    const json_t *buyers, *programs, *peers, *witness, *columns;
 };
 
 static enum gm_status programs_read(struct gm_site_policy *policy, const json_t *list,
@@ -36,30 +39,41 @@ static enum gm_status programs_read(struct gm_site_policy *policy, const json_t 
     return GM_OK;
 }
 
-static enum gm_status peers_read(struct gm_site_policy *policy, const json_t *list,
-                                 struct gm_error *err)
+/* A field that lists public keys, with the words for its errors. */
+struct key_field {
+    const char *name, *whose, *source;
+    size_t count_min;
+};
+
+static enum gm_status keys_read(const struct gm_json *doc, const struct key_field *field,
+                                const json_t *list, struct gm_key_public **keys, size_t *key_count,
+                                struct gm_error *err)
 {
     const size_t count = json_array_size(list);
     if (list == NULL)
         return GM_OK;
-    if (!json_is_array(list) || count < GM_SECAGG_SITES_MIN - 1 || count > PROGRAMS_MAX)
-        return gm_json_fail(policy->doc, "peers", GM_INVALID, err,
-                            "expected the keys of %d to %d other sites", GM_SECAGG_SITES_MIN - 1,
-                            PROGRAMS_MAX);
-    policy->peers = gm_mem_new(count, sizeof *policy->peers);
-    if (policy->peers == NULL)
+    if (!json_is_array(list) || count < field->count_min || count > PROGRAMS_MAX)
+        return gm_json_fail(doc, field->name, GM_INVALID, err, "expected the keys of %zu to %d %s",
+                            field->count_min, PROGRAMS_MAX, field->whose);
+    *keys = gm_mem_new(count, sizeof **keys);
+    if (*keys == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    for (; policy->peer_count < count; policy->peer_count++) {
-        const char *hex = json_string_value(json_array_get(list, policy->peer_count));
-        struct gm_key_public *key = &policy->peers[policy->peer_count];
+    for (size_t i = 0; i < count; i++) {
+        const char *hex = json_string_value(json_array_get(list, i));
+        struct gm_key_public *key = &(*keys)[i];
         if (hex == NULL || !gm_hex_decode(key->bytes, GM_KEY_SIZE, hex) ||
             !gm_key_public_valid(key))
-            return gm_json_fail(policy->doc, "peers", GM_INVALID, err,
-                                "number %zu is not a key, as \"gradmill data key\" prints it there",
-                                policy->peer_count + 1);
+            return gm_json_fail(doc, field->name, GM_INVALID, err, "number %zu is not a key, as %s",
+                                i + 1, field->source);
     }
+    *key_count = count;
     return GM_OK;
 }
+
+static const struct key_field peers_field = {
+    "peers", "other sites", "\"gradmill data key\" prints it there", GM_SECAGG_SITES_MIN - 1};
+static const struct key_field buyers_field = {"buyers", "buyers",
+                                              "the last line of a .pub file has it", 1};
 
 static enum gm_status peers_check(const struct gm_site_policy *policy, struct gm_error *err)
 {
@@ -157,6 +171,7 @@ static enum gm_status fields_read(struct gm_site_policy *out, struct gm_error *e
          .kind = GM_FIELD_TEXT,
          .offset = offsetof(struct fields, policy.columns.target)},
         COUNT(min_sites, GM_SECAGG_SITES_MIN, GM_SECAGG_SITES_MAX, false),
+        NODE(buyers),
         NODE(columns),
         NODE(programs),
         NODE(peers),
@@ -171,7 +186,8 @@ static enum gm_status fields_read(struct gm_site_policy *out, struct gm_error *e
                             "expected up to 32 letters, digits, \"-\" and \"_\"");
     GM_TRY(columns_read(out, read.columns, err));
     GM_TRY(programs_read(out, read.programs, err));
-    GM_TRY(peers_read(out, read.peers, err));
+    GM_TRY(keys_read(out->doc, &buyers_field, read.buyers, &out->buyers, &out->buyer_count, err));
+    GM_TRY(keys_read(out->doc, &peers_field, read.peers, &out->peers, &out->peer_count, err));
     GM_TRY(peers_check(out, err));
     return witness_read(out, read.witness, err);
 }
@@ -186,7 +202,10 @@ static enum gm_status policy_load(const char *path, bool stored, struct gm_site_
     GM_TRY(gm_json_load(path, &out->doc, err));
     if (stored)
         (void)json_object_del(out->doc->root, "allow_secagg_v1");
-    const enum gm_status status = fields_read(out, err);
+    enum gm_status status = fields_read(out, err);
+    if (status == GM_OK && !stored && out->buyer_count == 0)
+        status = gm_json_fail(out->doc, "buyers", GM_INVALID, err,
+                              "is missing: list the public keys whose jobs may use the dataset");
     if (status != GM_OK)
         gm_site_policy_fini(out);
     return status;
@@ -204,8 +223,72 @@ enum gm_status gm_site_policy_load_stored(const char *path, struct gm_site_polic
     return policy_load(path, true, out, err);
 }
 
+json_t *gm_site_keys_json(const struct gm_key_public *keys, size_t count)
+{
+    json_t *list = json_array();
+    char hex[GM_KEY_HEX_SIZE];
+    for (size_t i = 0; i < count; i++) {
+        if (json_array_append_new(list, json_string(gm_key_public_hex(hex, &keys[i]))) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    }
+    return list;
+}
+
+static int text_append(const char *text, size_t size, void *buf)
+{
+    gm_buf_append(buf, text, size);
+    return ((struct gm_buf *)buf)->status == GM_OK ? 0 : -1;
+}
+
+enum gm_status gm_site_policy_buyers_store(const char *path, const struct gm_key_public *buyers,
+                                           size_t count, struct gm_error *err)
+{
+    struct gm_site_policy policy;
+    struct gm_buf text;
+    GM_TRY(gm_site_policy_load_stored(path, &policy, err));
+    gm_buf_init(&text, GM_JSON_SIZE_MAX);
+    json_t *root = policy.doc->root;
+    const bool made = json_object_set_new(root, "buyers", gm_site_keys_json(buyers, count)) == 0 &&
+                      json_dump_callback(root, text_append, &text, JSON_INDENT(1)) == 0;
+    const enum gm_status status = made ? gm_file_write(path, 0600, gm_buf_view(&text), err)
+                                       : gm_error_no_memory_for(err, path);
+    gm_buf_fini(&text);
+    gm_site_policy_fini(&policy);
+    return status;
+}
+
+static void real_hash(struct gm_blake3 *hasher, double value)
+{
+    const double positive_zero = value == 0 ? 0 : value;
+    uint64_t bits;
+    uint8_t bytes[sizeof bits];
+    memcpy(&bits, &positive_zero, sizeof bits);
+    gm_store_u64(bytes, bits);
+    gm_blake3_update(hasher, bytes, sizeof bytes);
+}
+
+void gm_site_policy_columns_digest(const struct gm_site_policy *policy,
+                                   char out[static GM_CARD_FORM_SIZE])
+{
+    const struct gm_site_columns *columns = &policy->columns;
+    struct gm_blake3 hasher;
+    gm_blake3_init_derive(&hasher, "gradmill 2027-01-05 columns of a site's table 1");
+    gm_blake3_update(&hasher, columns->target, strlen(columns->target) + 1);
+    real_hash(&hasher, (double)columns->classes);
+    for (size_t i = 0; i < columns->count; i++) {
+        gm_blake3_update(&hasher, columns->inputs[i].name, strlen(columns->inputs[i].name) + 1);
+        real_hash(&hasher, columns->inputs[i].low);
+        real_hash(&hasher, columns->inputs[i].high);
+    }
+    const struct gm_hash digest = gm_blake3_final(&hasher);
+    gm_hex_encode(out, digest.bytes, GM_CARD_FORM_SIZE / 2);
+}
+
 void gm_site_policy_fini(struct gm_site_policy *policy)
 {
+    gm_mem_free(policy->buyers);
     gm_mem_free(policy->columns.inputs);
     gm_mem_free(policy->programs);
     gm_mem_free(policy->peers);

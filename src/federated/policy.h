@@ -7,6 +7,9 @@
 #include "job/card.h"
 
 struct gm_site_policy {
+    /* The keys whose jobs may use the dataset. Only a stored policy may have none. */
+    struct gm_key_public *buyers;
+    size_t buyer_count;
     /* The name of the privacy budget. Datasets that may cover the same people share one. */
     const char *budget;
     /* The differential privacy budget for everything that the site ever releases. */
@@ -38,9 +41,17 @@ struct gm_site_policy {
 
 enum gm_status gm_site_policy_load(const char *path, struct gm_site_policy *out,
                                    struct gm_error *err) GM_MUST_USE;
-/* Loads a dataset's own copy of its policy, which may have a field that a new policy must not. */
+/* Loads a dataset's own copy of its policy, which may lack `buyers` and have `allow_secagg_v1`. */
 enum gm_status gm_site_policy_load_stored(const char *path, struct gm_site_policy *out,
                                           struct gm_error *err) GM_MUST_USE;
+/* Replaces the buyers in a dataset's own copy of its policy. */
+enum gm_status gm_site_policy_buyers_store(const char *path, const struct gm_key_public *buyers,
+                                           size_t count, struct gm_error *err) GM_MUST_USE;
+/* Returns a new JSON array of the keys in hex, or NULL if memory runs out. */
+struct json_t *gm_site_keys_json(const struct gm_key_public *keys, size_t count) GM_MUST_USE;
+/* Writes the digest of a table's target, classes, columns and ranges, as its card's form. */
+void gm_site_policy_columns_digest(const struct gm_site_policy *policy,
+                                   char out[static GM_CARD_FORM_SIZE]);
 void gm_site_policy_fini(struct gm_site_policy *policy);
 
 /* gm_site_policy_text writes a one-line summary for buyers: "epsilon 4 at delta 1e-05, ...". */

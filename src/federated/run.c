@@ -361,6 +361,21 @@ static const struct gm_site_dataset *task_dataset_find(const struct gm_site *sit
     return NULL;
 }
 
+enum gm_status gm_site_buyer_check(const struct gm_site *site, const struct gm_task *task,
+                                   const char *buyer, struct gm_error *err)
+{
+    const struct gm_site_dataset *set = site == NULL ? NULL : task_dataset_find(site, task);
+    struct gm_key_public key;
+    if (set == NULL || (gm_hex_decode(key.bytes, GM_KEY_SIZE, buyer) &&
+                        gm_key_public_among(&key, set->policy.buyers, set->policy.buyer_count)))
+        return GM_OK;
+    return gm_error_set(
+        err, GM_REFUSED,
+        "dataset \"%s\": its policy %s (\"gradmill data buyers\" names them), so the "
+        "site declines",
+        set->card.name, set->policy.buyer_count == 0 ? "names no buyers" : "names other buyers");
+}
+
 enum gm_status gm_site_run(struct gm_site *site, const struct gm_site_place *place,
                            const struct gm_task *task, struct gm_task_result *out,
                            struct gm_error *err)

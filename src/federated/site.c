@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/os/clock.h"
+#include "federated/dataset/change.h"
 #include "federated/privacy/clip.h"
 #include "federated/privacy/secagg_rules.h"
 #include "federated/state.h"
@@ -120,7 +121,9 @@ enum gm_status gm_site_open(const char *dir, struct gm_site **out, struct gm_err
     *out = NULL;
     if (private_dir == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status = gm_site_datasets_list(private_dir, dataset_found_note, &any, err);
+    enum gm_status status = gm_site_change_settle(private_dir, err);
+    if (status == GM_OK)
+        status = gm_site_datasets_list(private_dir, dataset_found_note, &any, err);
     struct gm_site *site = status == GM_OK && any ? gm_mem_new(1, sizeof *site) : NULL;
     if (site == NULL) {
         gm_mem_free(private_dir);

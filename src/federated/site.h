@@ -14,7 +14,8 @@ enum { GM_SITE_DATASETS_MAX = 16 /* A worker can announce no more to a broker. *
 
 struct gm_site;
 
-/* Opens the private datasets in the worker's folder `dir`. *out is NULL if there are none. */
+/* Opens the private datasets in the worker's folder `dir`, whose lock the caller holds. *out is
+   NULL if there are none. */
 enum gm_status gm_site_open(const char *dir, struct gm_site **out,
                             struct gm_error *err) GM_MUST_USE;
 void gm_site_close(struct gm_site *site); /* NULL is allowed */
@@ -24,6 +25,11 @@ const struct gm_hash *gm_site_roots(const struct gm_site *site, size_t *count);
 /* Returns the public description of the datasets. Each has one line with its dataset card
    (job/card.h), a space, and a summary of its policy. */
 struct gm_bytes gm_site_told(const struct gm_site *site);
+
+/* Returns GM_REFUSED if the task reads a dataset whose policy does not name `buyer`, the key in hex
+   that the broker gives as the job's owner. Call it before gm_site_run. `site` may be NULL. */
+enum gm_status gm_site_buyer_check(const struct gm_site *site, const struct gm_task *task,
+                                   const char *buyer, struct gm_error *err) GM_MUST_USE;
 
 /* The device and executor on which a site runs a task. */
 struct gm_site_place {

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "base/text_view.h"
 #include "trust/blake3/blake3.h"
 
 #define CONTEXT "gradmill 2026-12-24 data set that stays at its site 1"
@@ -73,6 +74,8 @@ char *gm_card_text(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card)
     (void)unmarked_text(out, card);
     if (card->hides)
         gm_text_append(out, GM_CARD_TEXT_SIZE, "%s", version_mark);
+    if (card->form[0] != '\0')
+        gm_text_append(out, GM_CARD_TEXT_SIZE, "+%s", card->form);
     return out;
 }
 
@@ -158,9 +161,22 @@ static bool card_read(const char *text, struct gm_card *card)
                   text) == 0;
 }
 
+static bool form_read(const char *form, struct gm_card *card)
+{
+    uint8_t digest[GM_CARD_FORM_SIZE / 2];
+    (void)snprintf(card->form, sizeof card->form, "%s", form);
+    return card->text
+               ? strcmp(form, GM_CARD_FORM_CHAT) == 0 || strcmp(form, GM_CARD_FORM_PLAIN) == 0
+               : gm_hex_decode(digest, sizeof digest, form);
+}
+
 enum gm_status gm_card_parse(struct gm_card *out, const char *text, struct gm_error *err)
 {
-    if (card_read(text, out))
+    char head[GM_CARD_TEXT_SIZE];
+    const size_t length = strcspn(text, "+");
+    (void)snprintf(head, sizeof head, "%.*s", (int)length, text);
+    if (length < sizeof head && card_read(head, out) &&
+        (text[length] == '\0' || form_read(text + length + 1, out)))
         return GM_OK;
     return gm_error_set(err, GM_INVALID,
                         "\"%.60s\": expected the line that \"gradmill data show\" prints at the "
@@ -171,7 +187,12 @@ enum gm_status gm_card_parse(struct gm_card *out, const char *text, struct gm_er
 bool gm_card_has_version_mark(const char *text)
 {
     const char *last = strrchr(text, ':');
-    return last != NULL && strcmp(last, version_mark) == 0;
+    return last != NULL && gm_text_starts_with(last, version_mark);
+}
+
+bool gm_card_is_chat(const struct gm_card *card)
+{
+    return strcmp(card->form, GM_CARD_FORM_CHAT) == 0;
 }
 
 struct gm_hash gm_card_root(const struct gm_card *card)

@@ -7,7 +7,10 @@
    the results are for secure aggregation, the site's public key follows, and then ":v2", the
    protocol's version. A stored card may lack that mark, and names the same dataset. If the records
    are laid out for an exported model, the commitment begins with the first GM_CARD_LAYOUT_BYTES of
-   that layout's hash. */
+   that layout's hash.
+
+   A card may end with "+" and the records' form: "chat" or "plain" for texts, and for a table a
+   digest of its columns. The card names the same dataset without that ending. */
 #ifndef GM_JOB_CARD_H
 #define GM_JOB_CARD_H
 
@@ -16,6 +19,11 @@
 #include "trust/key.h"
 
 enum { GM_CARD_NAME_SIZE = 33, GM_CARD_TEXT_SIZE = 400, GM_CARD_LAYOUT_BYTES = 4 };
+
+enum { GM_CARD_FORM_SIZE = 13 };
+
+#define GM_CARD_FORM_CHAT  "chat"
+#define GM_CARD_FORM_PLAIN "plain"
 
 struct gm_card {
     char name[GM_CARD_NAME_SIZE]; /* letters, digits, "-" and "_" */
@@ -28,6 +36,7 @@ struct gm_card {
     /* The site's public key is set only if `hides` is, which means that it uses secure
        aggregation. */
     struct gm_key_public key;
+    char form[GM_CARD_FORM_SIZE]; /* This is empty if the card does not state it. */
 };
 
 bool gm_card_name_valid(const char *name);
@@ -38,7 +47,9 @@ char *gm_card_schema(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card);
 enum gm_status gm_card_parse(struct gm_card *out, const char *text,
                              struct gm_error *err) GM_MUST_USE;
 bool gm_card_has_version_mark(const char *text);
-/* Returns the hash by which tasks refer to the dataset. It does not cover the mark ":v2". */
+/* Whether the card says that its records are conversations, which need a chat template. */
+bool gm_card_is_chat(const struct gm_card *card);
+/* Returns the hash by which tasks refer to the dataset. It covers neither ":v2" nor the form. */
 struct gm_hash gm_card_root(const struct gm_card *card);
 uint64_t gm_card_people_count(const struct gm_card *card);
 /* Rounds a number of people up to two significant digits, and to a multiple of ten. */

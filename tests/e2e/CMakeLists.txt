@@ -112,6 +112,9 @@ e2e_story(private_text LABELS ci_once)
 e2e_story(private_exported LABELS ci_once)
 e2e_story(private_edge LABELS all)
 e2e_story(private_witness)
+e2e_story(private_buyers LABELS ci_once)
+e2e_story(private_cards)
+e2e_story(private_interrupted)
 if(NOT GM_SANITIZE AND NOT GM_PORTABLE) # a library is preloaded, to stand before libsodium
   add_library(e2e_tap MODULE tap.c)
   target_compile_definitions(e2e_tap PRIVATE _GNU_SOURCE) # RTLD_NEXT

@@ -21,8 +21,9 @@ job_make() {
     done
 }
 
+sed "s/BUYER/$(key_hex requester)/" "$example/policy.json" >"$dir/named.json"
 for site in $sites; do
-    "$gradmill" data add "xrays$site" "$dir/hospital$site" --policy "$example/policy.json" \
+    "$gradmill" data add "xrays$site" "$dir/hospital$site" --policy "$dir/named.json" \
         --dir "$dir/site$site" --json >"$dir/site$site.txt" || fail "site $site keeps no data"
 done
 job_make xrays 60
@@ -70,7 +71,7 @@ for site in $sites; do
     finish TERM "site$site"
 done
 "$gradmill" data show --dir "$dir/site1" | sed -n 2p >&2
-sed 's/"epsilon": [0-9.]*/"epsilon": 0.5/' "$example/policy.json" >"$dir/policy.json"
+sed 's/"epsilon": [0-9.]*/"epsilon": 0.5/' "$dir/named.json" >"$dir/policy.json"
 "$gradmill" data add xrays1 "$dir/hospital1" --policy "$dir/policy.json" --dir "$dir/site1" --json >"$dir/site1.txt"
 job_make again 3
 for site in $sites; do

@@ -17,6 +17,7 @@ awk 'NR == 1 { print; next } { row[count++] = $0 } END { for (i = 0; i < 1000000
     "$dir/factory1.csv" >"$dir/million.csv"
 mv "$dir/million.csv" "$dir/factory1.csv"
 cp "$example/config.json" "$dir/"
+sed "s/BUYER/$(key_hex requester)/" "$example/policy.json" >"$dir/named.json"
 sed 's/"steps": [0-9]*/"steps": 20/' "$example/job.json" >"$dir/presses.json"
 
 # shellcheck disable=SC2119 # none of the arguments
@@ -24,7 +25,7 @@ broker_start
 worker_start house
 for site in 3 2 1; do
     [ $site != 1 ] || gradmill=$edge
-    "$gradmill" data add "presses$site" "$dir/factory$site.csv" --policy "$example/policy.json" \
+    "$gradmill" data add "presses$site" "$dir/factory$site.csv" --policy "$dir/named.json" \
         --dir "$dir/site$site" --json >"$dir/site$site.txt" || fail "site $site keeps no data"
     sed -i "s/SITE $site/$(text_field card <"$dir/site$site.txt")/" "$dir/presses.json"
     worker_start "site$site"

@@ -49,14 +49,14 @@ with open("buyer/model.safetensors", "wb") as file:
     file.write(struct.pack("<Q", len(header)) + header + bytes(32) + struct.pack(f"<{len(table)}f", *table))
 END
 
-echo '{ "epsilon": 20, "delta": 1e-5, "budget": "tags" }' >plain.json
+echo '{ "buyers": ["'"$(key_hex requester)"'"], "epsilon": 20, "delta": 1e-5, "budget": "tags" }' >plain.json
 cp -r "$tagger" tagger
 seq 48 >tagger/people.txt
 for site in 1 2 3; do "$gradmill" data key --dir site$site >site$site.peer || fail "site $site has no key"; done
 cards='' tags=''
 for site in 1 2 3; do
     peers=$(for other in 1 2 3; do [ $other = $site ] || sed 's/.*/"&"/' site$other.peer; done | paste -sd,)
-    echo "{ \"epsilon\": 20, \"delta\": 1e-5, \"peers\": [$peers] }" >policy$site.json
+    echo "{ \"buyers\": [\"$(key_hex requester)\"], \"epsilon\": 20, \"delta\": 1e-5, \"peers\": [$peers] }" >policy$site.json
     cards="$cards${cards:+,}\"$(card_of ids$site records$site policy$site.json site$site)\""
     tags="$tags${tags:+,}\"$(card_of tags$site tagger plain.json site$site)\""
 done

@@ -14,7 +14,7 @@ site_key() { "$gradmill" data key --dir "$dir/site$1"; }
 
 site_add() { # SITE PEER PEER
     echo "{ \"peers\": [\"$(site_key "$2")\", \"$(site_key "$3")\"], \"epsilon\": 20, \"delta\": 1e-5, \"classes\": 2,
-        \"columns\": { \"x\": [0, 100] } }" >"$dir/policy.json"
+        \"buyers\": [\"$(key_hex requester)\"], \"columns\": { \"x\": [0, 100] } }" >"$dir/policy.json"
     "$gradmill" data add table "$dir/table.csv" --policy "$dir/policy.json" --dir "$dir/site$1" --json
 }
 

@@ -12,9 +12,10 @@ sites="1 2 3"
 
 python3 "$example/make_readings.py" "$dir" || fail "no readings"
 cp "$example/config.json" "$dir/"
+sed "s/BUYER/$(key_hex requester)/" "$example/policy.json" >"$dir/named.json"
 sed 's/"steps": [0-9]*/"steps": 12/' "$example/job.json" >"$dir/presses.json"
 for site in $sites; do
-    "$gradmill" data add "presses$site" "$dir/factory$site.csv" --policy "$example/policy.json" \
+    "$gradmill" data add "presses$site" "$dir/factory$site.csv" --policy "$dir/named.json" \
         --dir "$dir/site$site" --json >"$dir/site$site.txt" || fail "site $site keeps no data"
     sed -i "s/SITE $site/$(text_field card <"$dir/site$site.txt")/" "$dir/presses.json"
 done

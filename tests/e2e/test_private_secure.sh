@@ -17,7 +17,7 @@ for site in $sites; do
 done
 for site in $sites; do
     peers=$(for other in $sites; do [ "$other" = "$site" ] || sed 's/.*/"&"/' "$dir/site$other.peer"; done | paste -sd,)
-    sed "s/^{/{ \"peers\": [$peers],/" "$example/policy.json" >"$dir/policy$site.json"
+    sed "s/^{/{ \"peers\": [$peers],/; s/BUYER/$(key_hex requester)/" "$example/policy.json" >"$dir/policy$site.json"
     "$gradmill" data add "presses$site" "$dir/factory$site.csv" --policy "$dir/policy$site.json" \
         --dir "$dir/site$site" --json >"$dir/site$site.txt" || fail "site $site keeps no data"
     sed -i "s/SITE $site/$(text_field card <"$dir/site$site.txt")/" "$dir/presses.json"

@@ -33,7 +33,8 @@ sites_make() {
         peers=$(for other in $sites; do
             [ "$other" = "$site" ] || "$gradmill" data key --dir "$dir/site$other"
         done | sed 's/.*/"&"/' | paste -sd,)
-        echo "{ \"peers\": [$peers], \"epsilon\": 20, \"delta\": 1e-5, \"classes\": 2, \"columns\": { \"x\": [0, 100] } }" >"$dir/policy.json"
+        echo "{ \"buyers\": [\"$(key_hex requester)\"], 
+            \"peers\": [$peers], \"epsilon\": 20, \"delta\": 1e-5, \"classes\": 2, \"columns\": { \"x\": [0, 100] } }" >"$dir/policy.json"
         card=$("$gradmill" data add table "$dir/table.csv" --policy "$dir/policy.json" --dir "$dir/site$site" --json | text_field card)
         sets="$sets${sets:+, }\"$card\""
     done
@@ -69,8 +70,24 @@ sample_unpack() {
     job=$(cat "$dir/job.txt")
 }
 
+lacks_buyers() { ask status "$job" --json | grep -q 'waits for the sites.*names no buyers'; }
+
+buyer_name() {
+    for site in $sites; do
+        "$gradmill" data buyers table "$dir/requester.key.pub" --dir "$dir/site$site" >/dev/null || fail "no buyer"
+    done
+}
+
+# Until its sites name the buyer, the job waits and loses no round.
 sample_resume() {
     sample_unpack "$1"
+    shown | grep -q 'no job may use it' || fail "the site does not say that it lacks buyers"
+    spent_before=$(spent budget_steps)
+    all_start
+    until_true lacks_buyers
+    [ "$(spent budget_steps)" = "$spent_before" ] || fail "a dataset without buyers has computed"
+    all_stop
+    buyer_name
     all_start
     job_wait
     market_fetch
@@ -90,7 +107,10 @@ all_stop
 # The stored datasets open as version 2, even with a policy that allows version 1.
 sample_unpack secagg1
 sed -i 's/{/{ "allow_secagg_v1": true,/' "$dir/site1/private/sets/table/policy.json"
+buyer_name
 card=$(shown --json | text_field card)
+[ "$card" != "${card%+*}" ] || fail "the card lacks the digest of its columns: $card"
+card=${card%+*}
 grep -qF "\"${card%:v2}\"" "$dir/job.json" || fail "the dataset has another card: $card"
 [ "$card" != "${card%:v2}" ] || fail "the card lacks the protocol's version: $card"
 spent_before=$(spent budget_steps)

@@ -16,7 +16,7 @@ note_write() { # PATIENT: a line
 }
 # Differential privacy needs more noise the fewer people there are, so the test has as many patients
 # as it can afford.
-echo '{ "epsilon": 20, "delta": 1e-5, "noise": 0.6 }' >"$dir/policy.json"
+echo '{ "buyers": ["'"$(key_hex requester)"'"], "epsilon": 20, "delta": 1e-5, "noise": 0.6 }' >"$dir/policy.json"
 for site in $sites; do
     for patient in $(seq 660); do
         note_write $((patient % 600 + 1))
@@ -50,8 +50,7 @@ echo '{{ messages }}' >"$dir/own.jinja"
 ! ask submit "$dir/notes.json" --set chat_template=own.jinja 2>"$dir/said.txt" ||
     fail "sites are asked to run a template"
 grep -q 'only the built-in chat templates' "$dir/said.txt" || fail "$(cat "$dir/said.txt")"
-job_submit notes 2>"$dir/said.txt"
-grep -q 'none of the built-in chat templates' "$dir/said.txt" || fail "no warning: $(cat "$dir/said.txt")"
+job_submit notes
 job_wait
 market_fetch
 [ -f "$dir/fetched/adapter_model.safetensors" ] || fail "no adapter: $(ls "$dir/fetched")"

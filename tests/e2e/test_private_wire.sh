@@ -11,12 +11,12 @@ base_make "$here"
 private=$dir/site/private
 
 notes_add() { "$gradmill" data add notes "$dir/$1" --policy "$dir/policy.json" --dir "$dir/site" --json; }
-echo '{ "epsilon": 20, "delta": 1e-5 }' >"$dir/policy.json"
+echo '{ "buyers": ["'"$(key_hex requester)"'"], "epsilon": 20, "delta": 1e-5 }' >"$dir/policy.json"
 for patient in $(seq 200); do
     printf '{"person": "insured-%s", "prompt": "Sleeps badly, day %s:", "completion": " insomnia"}\n' "$patient" "$patient"
 done >"$dir/notes.jsonl"
-# This model has no chat template, so a job cannot read this record.
-echo '{"person": "insured-0", "messages": [{"role": "assistant", "content": "insomnia"}]}' >>"$dir/notes.jsonl"
+# This record's answer begins too late for any job below.
+printf '{"person": "insured-0", "prompt": "%s", "completion": " insomnia"}\n' "$(seq -s ' ' 1000 1040)" >>"$dir/notes.jsonl"
 
 # A record that no model could read is reported at once by `data add`, so that the owner can fix it.
 { cat "$dir/notes.jsonl" && echo '{"person": 1, "messages": [{"role": "nurse", "content": ""}]}'; } >"$dir/odd.jsonl"
@@ -46,7 +46,7 @@ steps_expect() { # COUNT WHAT
 }
 
 job_begin most 24 1
-steps_expect 2 "it has a conversation"
+steps_expect 2 "it has a long record"
 grep -q '200 of 201 records' "$dir/site.log" || fail "its owner is not told what was left out"
 # A job for which no record is short enough must run like any other. The buyer chooses the
 # tokenizer, so a refusal could reveal something about one person.

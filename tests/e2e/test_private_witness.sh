@@ -11,7 +11,7 @@ budget=$dir/site/private/budgets
 
 vkey=$("$gradmill" log key --state "$dir/seen") || fail "the witness has no key"
 cat >"$dir/policy.json" <<END
-{ "columns": { "pulse": [40, 200] }, "classes": 2, "epsilon": 20, "delta": 1e-5,
+{ "buyers": ["$(key_hex requester)"], "columns": { "pulse": [40, 200] }, "classes": 2, "epsilon": 20, "delta": 1e-5,
   "witness": { "vkey": "$vkey", "checkpoint": "$dir/seen/checkpoint" } }
 END
 awk 'BEGIN { print "person,pulse,target"; for (i = 0; i < 47; i++) print i "," 60 + i "," i % 2 }' >"$dir/ward.csv"

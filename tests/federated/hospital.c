@@ -46,6 +46,14 @@ void hospital_data_write(const struct gm_folder *folder, const char *name, float
     gm_folder_write(folder, path, people, length);
 }
 
+char *hospital_buyer(char out[static GM_KEY_HEX_SIZE])
+{
+    const uint8_t seed[GM_KEY_SIZE] = {200};
+    struct gm_key key;
+    gm_key_from_seed(&key, seed);
+    return gm_key_public_hex(out, &key.public_key);
+}
+
 void hospital_dataset_add_at(const struct gm_folder *folder, const char *worker, const char *name,
                              const char *policy, char card[static GM_CARD_TEXT_SIZE])
 {
@@ -54,10 +62,13 @@ void hospital_dataset_add_at(const struct gm_folder *folder, const char *worker,
     struct gm_error err = {0};
     (void)snprintf(private_dir, sizeof private_dir, "%s/private", worker);
     (void)mkdir(gm_folder_path(folder, worker), 0755);
-    gm_folder_write(folder, "policy.json", policy, strlen(policy));
+    char named[4096], hex[GM_KEY_HEX_SIZE];
+    (void)snprintf(named, sizeof named, "{\"buyers\": [\"%s\"], %s", hospital_buyer(hex),
+                   policy + 1);
+    gm_folder_write(folder, "policy.json", named, strlen(named));
     cr_assert_eq(gm_site_dataset_add(gm_folder_path(folder, private_dir), name,
                                      gm_folder_path(folder, name),
-                                     gm_folder_path(folder, "policy.json"), &err),
+                                     gm_folder_path(folder, "policy.json"), NULL, &err),
                  GM_OK, "%s", err.text);
     cr_assert_eq(gm_site_dataset_open(gm_folder_path(folder, private_dir), name, NULL, &set, &err),
                  GM_OK, "%s", err.text);

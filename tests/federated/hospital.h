@@ -13,6 +13,8 @@ enum { HOSPITAL_PEOPLE = 40, HOSPITAL_RECORDS = 10, HOSPITAL_INPUTS = 4 };
 /* Writes x.npy, y.npy and people.txt into "folder/name". The first person has HOSPITAL_RECORDS
    records, and all others have one. The first value of the first record is `first`. */
 void hospital_data_write(const struct gm_folder *folder, const char *name, float first);
+/* Writes the key of the buyer that is added to every policy below. */
+char *hospital_buyer(char out[static GM_KEY_HEX_SIZE]);
 /* Adds the data in "folder/name" to the worker in "folder/worker", as a dataset with this
    policy. */
 void hospital_dataset_add(const struct gm_folder *folder, const char *name, const char *policy);

@@ -242,6 +242,26 @@ Test(site, a_policy_names_programs_and_how_many_people)
     }
 }
 
+Test(site, only_a_buyer_that_the_policy_names_is_served)
+{
+    char buyer[GM_KEY_HEX_SIZE];
+    struct gm_folder folder = gm_folder_new();
+    struct hospital hospital;
+    hospital_data_write(&folder, "a", 0);
+    hospital_dataset_add(&folder, "a", POLICY);
+    hospital_open(&hospital, &folder, "a");
+    struct gm_task task = hospital_task(&hospital, 0);
+    cr_assert_eq(gm_site_buyer_check(hospital.site, &task, hospital_buyer(buyer), NULL), GM_OK);
+    buyer[63] = buyer[63] == '0' ? '1' : '0';
+    cr_assert_eq(gm_site_buyer_check(hospital.site, &task, buyer, NULL), GM_REFUSED);
+    cr_assert_eq(gm_site_buyer_check(hospital.site, &task, "", NULL), GM_REFUSED);
+    /* A trusted worker stands in for absent sites, whoever the buyer is. */
+    cr_assert_eq(gm_site_buyer_check(NULL, &task, buyer, NULL), GM_OK);
+    gm_task_fini(&task);
+    hospital_close(&hospital);
+    gm_folder_free(&folder);
+}
+
 /* ---- rounds of several local steps ---- */
 
 static const char ROUNDS[] = ", \"rounds\": {\"local_steps\": 3, \"lr\": 0.5, \"mu\": 0.1}";

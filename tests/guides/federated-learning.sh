@@ -12,7 +12,7 @@ servers_follow $page
 
 cd "$dir/federation" || exit 1
 [ -s model/model.safetensors ] || fail "there is no model"
-[ "$(grep -o ':v2"' job.json | wc -l)" -eq 3 ] || fail "a dataset does not require secure aggregation"
+[ "$(grep -o ':v2+' job.json | wc -l)" -eq 3 ] || fail "a dataset does not require secure aggregation"
 for site in 1 2 3; do
     gradmill data show --dir site$site --json >shown.json
     [ "$(number_field steps <shown.json)" -eq 48 ] || fail "site $site missed rounds: $(cat shown.json)"

@@ -1,14 +1,17 @@
 /* gradmill data: manages a site's private datasets and their policies for federated learning. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/stop.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "call/dir_lock.h"
 #include "cli/json_print.h"
 #include "cli/verb.h"
+#include "federated/dataset/change.h"
 #include "federated/dataset/dataset.h"
 #include "federated/dataset/follow.h"
 #include "federated/privacy/budget_log.h"
@@ -71,6 +74,15 @@ static void privacy_guarantee_print(const struct gm_site_policy *policy,
         gm_rdp_exp_epsilon(epsilon), policy->delta);
 }
 
+static void buyers_print(const struct gm_site_policy *policy)
+{
+    char hex[GM_KEY_HEX_SIZE];
+    if (policy->buyer_count == 0)
+        (void)printf("  no job may use it until \"gradmill data buyers\" names its buyers\n");
+    for (size_t i = 0; i < policy->buyer_count; i++)
+        (void)printf("  buyer: %s\n", gm_key_public_hex(hex, &policy->buyers[i]));
+}
+
 static enum gm_status dataset_print(const struct listing *listing,
                                     const struct gm_site_dataset *set,
                                     const struct gm_budget_log *ledger, struct gm_error *err)
@@ -84,16 +96,18 @@ static enum gm_status dataset_print(const struct listing *listing,
     (void)gm_card_text(card, &set->card);
     if (listing->json)
         return gm_json_print(
-            json_pack("{s:s, s:s, s:s, s:f, s:f, s:f, s:f, s:I, s:I}", "name", set->card.name,
+            json_pack("{s:s, s:s, s:s, s:f, s:f, s:f, s:f, s:I, s:I, s:o}", "name", set->card.name,
                       "card", card, "budget", policy->budget, "epsilon_spent", epsilon, "epsilon",
                       policy->epsilon, "delta", policy->delta, "noise", policy->noise, "steps",
-                      (json_int_t)steps, "budget_steps", (json_int_t)ledger->budget.steps),
+                      (json_int_t)steps, "budget_steps", (json_int_t)ledger->budget.steps, "buyers",
+                      gm_site_keys_json(policy->buyers, policy->buyer_count)),
             err);
     (void)printf("%s\n  privacy budget \"%s\": epsilon %.4f of %g is spent, at delta %g\n", card,
                  policy->budget, epsilon, policy->epsilon, policy->delta);
     (void)printf("  %llu step%s from this dataset, %llu from all that share the budget; noise %g\n",
                  (unsigned long long)steps, gm_text_s(steps),
                  (unsigned long long)ledger->budget.steps, policy->noise);
+    buyers_print(policy);
     if (listing->whole)
         privacy_guarantee_print(policy, ledger, epsilon);
     return GM_OK;
@@ -173,66 +187,122 @@ static enum gm_status table_follow(const struct gm_args *args, const char *priva
     return GM_OK;
 }
 
-/* Fails if the dataset does not exist. This is checked before the folder is locked, since locking
-   would create files in a mistyped --dir. */
-static enum gm_status dataset_require(const char *private_dir, const char *name,
-                                      struct gm_error *err)
+/* Deletes the records that a killed command has left. Whoever holds the lock does that itself. */
+static void interrupted_change_settle(const char *dir, const char *private_dir)
 {
-    struct gm_file_info info;
-    char *folder = gm_site_path(private_dir, "sets", name);
-    const bool missing = folder != NULL && gm_card_name_valid(name) &&
-                         gm_path_info(folder, &info, NULL) == GM_NOT_FOUND;
-    gm_mem_free(folder);
-    return missing ? gm_error_set(err, GM_NOT_FOUND, "%s: no dataset \"%s\"", private_dir, name)
-                   : GM_OK;
+    struct gm_dir_lock lock;
+    struct gm_error why;
+    if (!gm_site_change_is_open(private_dir) || gm_dir_lock_take(&lock, dir, NULL) != GM_OK)
+        return;
+    if (lock.file != NULL && gm_site_change_settle(private_dir, &why) != GM_OK)
+        gm_plain_print(stderr, "records of an interrupted command remain: %s\n", why.text);
+    gm_dir_lock_release(&lock);
 }
 
-/* Adds or removes a dataset. It takes the folder's lock, since a running worker has the
+static enum gm_status buyers_set(const struct gm_args *args, const char *private_dir,
+                                 struct gm_error *err)
+{
+    struct gm_key_public buyers[GM_ARGS_VALUES_MAX];
+    const size_t count = args->operand_count - 2;
+    for (size_t i = 0; i < count; i++)
+        GM_TRY(gm_key_public_load(&buyers[i], args->operands[i + 2], err));
+    GM_TRY(gm_site_dataset_require(private_dir, args->operands[1], err));
+    GM_TRY(gm_site_dataset_buyers_set(private_dir, args->operands[1], buyers, count, err));
+    return datasets_show(args, private_dir, err);
+}
+
+/* Removes a dataset or names its buyers. It takes the folder's lock, since a running worker has the
    datasets open. */
 static enum gm_status dataset_change(const struct gm_args *args, const char *dir,
                                      const char *private_dir, struct gm_error *err)
 {
-    const bool adds = strcmp(args->operands[0], "add") == 0;
-    const char *policy = NULL;
+    const bool removes = strcmp(args->operands[0], "remove") == 0;
     struct gm_dir_lock lock;
-    if (args->operand_count != (adds ? 3 : 2))
-        return gm_error_set(err, GM_USAGE,
-                            adds ? "expected a name, and a folder or a table" : "expected a name");
-    if (adds && gm_args_has(args, "--follow") && gm_args_value(args, "--policy") == NULL)
-        return table_follow(args, private_dir, err);
-    if (adds)
-        GM_TRY(gm_args_required(args, "--policy", &policy, err));
-    GM_TRY(adds ? gm_dir_make(dir, 0755, err)
-                : dataset_require(private_dir, args->operands[1], err));
+    struct gm_file_info info;
+    if (removes ? args->operand_count != 2 : args->operand_count < 3)
+        return gm_error_set(err, GM_USAGE, "expected a name%s",
+                            removes ? "" : ", and the public keys of all its buyers");
+    /* Locking would create files in a mistyped --dir. */
+    if (gm_path_info(private_dir, &info, NULL) == GM_NOT_FOUND)
+        return gm_site_dataset_require(private_dir, args->operands[1], err);
+    GM_TRY(gm_dir_lock_take(&lock, dir, err));
+    const enum gm_status status = removes
+                                      ? gm_site_dataset_remove(private_dir, args->operands[1], err)
+                                      : buyers_set(args, private_dir, err);
+    gm_dir_lock_release(&lock);
+    return status;
+}
+
+/* A signal lets an import clean up, but ends --follow at once, since that may be waiting for input
+   and can resume after any end. */
+static void following_end(void *follows)
+{
+    if (atomic_load((atomic_bool *)follows))
+        _Exit(gm_status_exit_code(GM_CANCELLED));
+}
+
+static enum gm_status dataset_import(const struct gm_args *args, const char *dir,
+                                     const char *private_dir, const atomic_bool *stop,
+                                     struct gm_error *err)
+{
+    const char *policy;
+    struct gm_dir_lock lock;
+    GM_TRY(gm_args_required(args, "--policy", &policy, err));
+    GM_TRY(gm_dir_make(dir, 0755, err));
     GM_TRY(gm_dir_lock_take(&lock, dir, err));
     enum gm_status status =
-        adds ? gm_site_dataset_add(private_dir, args->operands[1], args->operands[2], policy, err)
-             : gm_site_dataset_remove(private_dir, args->operands[1], err);
+        gm_site_dataset_add(private_dir, args->operands[1], args->operands[2], policy, stop, err);
     gm_dir_lock_release(&lock);
-    if (status == GM_OK && adds)
+    if (status == GM_OK)
         status = datasets_show(args, private_dir, err);
     (void)fflush(stdout); /* A script may be waiting for the printed line. */
-    return status == GM_OK && adds && gm_args_has(args, "--follow")
-               ? table_follow(args, private_dir, err)
-               : status;
+    return status;
+}
+
+static enum gm_status dataset_add(const struct gm_args *args, const char *dir,
+                                  const char *private_dir, struct gm_error *err)
+{
+    struct gm_stop stop;
+    atomic_bool follows = false;
+    if (args->operand_count != 3)
+        return gm_error_set(err, GM_USAGE, "expected a name, and a folder or a table");
+    if (gm_args_has(args, "--follow") && gm_args_value(args, "--policy") == NULL)
+        return table_follow(args, private_dir, err);
+    GM_TRY(
+        gm_stop_start(&stop, (struct gm_stop_calls){.heard = following_end, .ctx = &follows}, err));
+    enum gm_status status = dataset_import(args, dir, private_dir, &stop.asked, err);
+    if (status == GM_OK && gm_args_has(args, "--follow")) {
+        atomic_store(&follows, true);
+        status = atomic_load(&stop.asked) ? gm_error_set(err, GM_CANCELLED, "stopped")
+                                          : table_follow(args, private_dir, err);
+    }
+    gm_stop_end(&stop);
+    return status;
+}
+
+static enum gm_status form_run(const struct gm_args *args, const char *dir, const char *private_dir,
+                               struct gm_error *err)
+{
+    const char *what = args->operands[0];
+    interrupted_change_settle(dir, private_dir);
+    if (strcmp(what, "show") == 0 && args->operand_count <= 2)
+        return datasets_show(args, private_dir, err);
+    if (strcmp(what, "key") == 0 && args->operand_count == 1)
+        return key_show(args, private_dir, err);
+    if (strcmp(what, "add") == 0)
+        return dataset_add(args, dir, private_dir, err);
+    if (strcmp(what, "remove") == 0 || strcmp(what, "buyers") == 0)
+        return dataset_change(args, dir, private_dir, err);
+    return gm_error_set(err, GM_USAGE, "\"%s\": expected add, show, buyers, remove or key", what);
 }
 
 static enum gm_status data_run(const struct gm_args *args, struct gm_error *err)
 {
-    const char *what = args->operands[0];
     const char *dir = gm_args_value(args, "--dir");
     char *private_dir = gm_path_join(dir, "private");
-    enum gm_status status;
-    if (private_dir == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    if (strcmp(what, "show") == 0 && args->operand_count <= 2)
-        status = datasets_show(args, private_dir, err);
-    else if (strcmp(what, "key") == 0 && args->operand_count == 1)
-        status = key_show(args, private_dir, err);
-    else if (strcmp(what, "add") == 0 || strcmp(what, "remove") == 0)
-        status = dataset_change(args, dir, private_dir, err);
-    else
-        status = gm_error_set(err, GM_USAGE, "\"%s\": expected add, show, remove or key", what);
+    const enum gm_status status = private_dir != NULL
+                                      ? form_run(args, dir, private_dir, err)
+                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_mem_free(private_dir);
     return status;
 }
@@ -251,7 +321,7 @@ const struct gm_verb gm_verb_data = {
     .text = {.name = "data",
              .usage =
                  "add NAME FOLDER|TABLE --policy FILE | add NAME TABLE --follow | show [NAME] | "
-                 "remove NAME | key",
+                 "buyers NAME KEY... | remove NAME | key",
              .summary = "manage this site's private datasets for federated learning",
              .details =
                  "The data never leaves this worker. FOLDER has x.npy and y.npy with one "
@@ -261,10 +331,13 @@ const struct gm_verb gm_verb_data = {
                  "standard input. The first line printed identifies the dataset in a job "
                  "file and may be shared. Privacy budget that was spent is never refunded.\n"
                  "\n"
+                 "\"buyers\" replaces the buyers that the dataset's policy names; no other key's "
+                 "job may use it. KEY is a public key or its file.\n"
+                 "\n"
                  "\"key\" prints the public key that other sites list in their policies for "
                  "secure aggregation.",
              .options = data_options,
              .operands_min = 1,
-             .operands_max = 3},
+             .operands_max = GM_ARGS_VALUES_MAX},
     .run = data_run,
 };

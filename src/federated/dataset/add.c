@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "federated/dataset/appended.h"
+#include "federated/dataset/change.h"
 #include "federated/dataset/lines.h"
 #include "federated/dataset/record.h"
 #include "federated/dataset/texts.h"
@@ -16,11 +17,12 @@
 
 struct addition {
     const char *private_dir, *name, *path;
+    const atomic_bool *stop;
     struct gm_site_policy policy;
     struct gm_key_public key; /* The site's public key, if the dataset uses secure aggregation. */
     struct gm_blob_store *store;
     struct gm_dataset data;
-    bool text;
+    bool text, chat;
     bool exported;         /* The records are laid out for an exported model. */
     struct gm_hash layout; /* This hash identifies the exported model's record layout. */
     uint32_t people;
@@ -30,6 +32,13 @@ struct addition {
         struct gm_buf header, names; /* Kept for gm_site_appended_files_create. */
     } table;
 };
+
+static enum gm_status stop_check(const struct addition *add, struct gm_error *err)
+{
+    return add->stop != NULL && atomic_load(add->stop)
+               ? gm_error_set(err, GM_CANCELLED, "stopped before the dataset was added")
+               : GM_OK;
+}
 
 /* Imports the arrays x and y for an exported model. The folder's graph.json says which types they
    have, and which ids and labels are valid. */
@@ -119,6 +128,7 @@ static enum gm_status table_lines_parse(struct addition *add, struct reading *re
     bool found;
     for (unsigned long long number = 1; gm_site_table_next(&reading->table, &text, true, &line);
          number += gm_csv_row_lines(line)) {
+        GM_TRY(stop_check(add, err));
         const enum gm_status status = gm_site_table_line_parse(&reading->table, line, &found, err);
         if (status != GM_OK)
             return gm_error_at(err, status, "%s:%llu", add->path, number);
@@ -248,7 +258,7 @@ static enum gm_status text_records_import(struct addition *add, struct gm_error 
     gm_buf_init(&text, SIZE_MAX);
     add->text = true;
     enum gm_status status =
-        gm_site_texts_read(add->path, add->policy.columns.person, &people, &text, err);
+        gm_site_texts_read(add->path, add->policy.columns.person, &people, &text, &add->chat, err);
     if (status == GM_OK)
         status = text_people_numbers_assign(add, &people, err);
     if (status == GM_OK)
@@ -293,45 +303,41 @@ static struct gm_hash record_make(struct addition *add)
         memcpy(card.commitment.bytes, add->layout.bytes, GM_CARD_LAYOUT_BYTES);
     card.x.dims[0] = card.y.dims[0] = gm_card_people_round_up(add->people);
     (void)snprintf(card.name, sizeof card.name, "%s", add->name);
+    if (add->text)
+        (void)snprintf(card.form, sizeof card.form, "%s",
+                       add->chat ? GM_CARD_FORM_CHAT : GM_CARD_FORM_PLAIN);
     (void)gm_card_text(record->card, &card);
     return card.commitment;
 }
 
-static enum gm_status policy_file_copy(const char *folder, const char *policy_path,
-                                       struct gm_error *err)
+static enum gm_status policy_write(const struct addition *add, const char *folder,
+                                   struct gm_error *err)
 {
-    struct gm_buf text;
+    const char *text = add->policy.doc->text;
     char *path = gm_path_join(folder, "policy.json");
-    gm_buf_init(&text, 1 << 20);
-    enum gm_status status =
-        path != NULL ? gm_file_read(policy_path, &text, err) : gm_error_no_memory_for(err, folder);
-    if (status == GM_OK)
-        status = gm_file_write(path, 0600, gm_buf_view(&text), err);
-    gm_buf_fini(&text);
+    const enum gm_status status =
+        path != NULL
+            ? gm_file_write(path, 0600, (struct gm_bytes){(const uint8_t *)text, strlen(text)}, err)
+            : gm_error_no_memory_for(err, folder);
     gm_mem_free(path);
     return status;
 }
 
-/* Writes the dataset's files. The metadata comes last, since it makes the dataset visible. */
-static enum gm_status files_write(struct addition *add, const char *folder, const char *policy_path,
-                                  struct gm_error *err)
+static enum gm_status files_write(struct addition *add, const char *folder, struct gm_error *err)
 {
     const struct gm_hash commitment = record_make(add);
-    enum gm_status status = gm_dir_make(folder, 0700, err);
-    gm_site_appended_remove(folder);
-    if (status == GM_OK && add->table.names.size_bytes > 0)
-        status = gm_site_appended_files_create(folder, &commitment, add->table.size_bytes,
-                                               gm_buf_view(&add->table.header),
-                                               gm_buf_view(&add->table.names), err);
-    if (status == GM_OK)
-        status = policy_file_copy(folder, policy_path, err);
-    if (status == GM_OK)
-        status = gm_site_record_write(&add->record, folder, err);
-    return status;
+    GM_TRY(gm_blob_store_sync(add->store, err));
+    GM_TRY(gm_dir_make(folder, 0700, err));
+    if (add->table.names.size_bytes > 0)
+        GM_TRY(gm_site_appended_files_create(folder, &commitment, add->table.size_bytes,
+                                             gm_buf_view(&add->table.header),
+                                             gm_buf_view(&add->table.names), err));
+    GM_TRY(policy_write(add, folder, err));
+    GM_TRY(gm_site_record_write(&add->record, folder, err));
+    return stop_check(add, err);
 }
 
-static enum gm_status dataset_import_and_save(struct addition *add, const char *policy_path,
-                                              struct gm_error *err)
+static enum gm_status dataset_import_and_save(struct addition *add, struct gm_error *err)
 {
     struct gm_file_info info;
     GM_TRY(gm_path_info(add->path, &info, err));
@@ -343,9 +349,11 @@ static enum gm_status dataset_import_and_save(struct addition *add, const char *
     } else {
         GM_TRY(table_file_import(add, err));
     }
-    char *folder = gm_site_path(add->private_dir, "sets", add->name);
-    const enum gm_status status = folder != NULL ? files_write(add, folder, policy_path, err)
-                                                 : gm_error_no_memory_for(err, add->name);
+    char *folder = gm_site_change_draft_path(add->private_dir);
+    enum gm_status status =
+        folder != NULL ? files_write(add, folder, err) : gm_error_no_memory_for(err, add->name);
+    if (status == GM_OK)
+        status = gm_site_change_commit(add->private_dir, add->name, err);
     gm_mem_free(folder);
     return status;
 }
@@ -369,10 +377,24 @@ static enum gm_status key_find(struct addition *add, struct gm_error *err)
     return GM_OK;
 }
 
-enum gm_status gm_site_dataset_add(const char *private_dir, const char *name, const char *path,
-                                   const char *policy_path, struct gm_error *err)
+static enum gm_status store_fill(struct addition *add, struct gm_error *err)
 {
-    struct addition add = {.private_dir = private_dir, .name = name, .path = path};
+    char *blobs = gm_path_join(add->private_dir, "blobs");
+    enum gm_status status = blobs != NULL ? gm_blob_store_open(blobs, 0, &add->store, err)
+                                          : gm_error_no_memory_for(err, add->name);
+    gm_mem_free(blobs);
+    GM_TRY(status);
+    gm_blob_store_cancel_on(add->store, add->stop);
+    status = dataset_import_and_save(add, err);
+    gm_blob_store_close(add->store);
+    return status;
+}
+
+enum gm_status gm_site_dataset_add(const char *private_dir, const char *name, const char *path,
+                                   const char *policy_path, const atomic_bool *stop,
+                                   struct gm_error *err)
+{
+    struct addition add = {.private_dir = private_dir, .name = name, .path = path, .stop = stop};
     if (!gm_card_name_valid(name))
         return gm_error_set(err, GM_USAGE,
                             "\"%.40s\": expected a name of up to 32 letters, digits, \"-\" and "
@@ -381,19 +403,14 @@ enum gm_status gm_site_dataset_add(const char *private_dir, const char *name, co
     GM_TRY(gm_site_policy_load(policy_path, &add.policy, err));
     gm_buf_init(&add.table.header, SIZE_MAX);
     gm_buf_init(&add.table.names, SIZE_MAX);
-    char *blobs = gm_path_join(private_dir, "blobs");
-    enum gm_status status =
-        blobs == NULL ? gm_error_no_memory_for(err, name) : gm_dir_make(private_dir, 0700, err);
+    enum gm_status status = gm_site_change_begin(private_dir, err);
     if (status == GM_OK)
         status = key_find(&add, err);
     if (status == GM_OK)
-        status = gm_blob_store_open(blobs, 0, &add.store, err);
-    if (status == GM_OK)
-        status = dataset_import_and_save(&add, policy_path, err);
-    gm_blob_store_close(add.store);
-    gm_mem_free(blobs);
+        status = store_fill(&add, err);
     gm_buf_fini(&add.table.header);
     gm_buf_fini(&add.table.names);
     gm_site_policy_fini(&add.policy);
-    return status == GM_OK ? gm_site_blobs_sweep(private_dir, err) : status;
+    const enum gm_status settled = gm_site_change_settle(private_dir, status == GM_OK ? err : NULL);
+    return status == GM_OK ? settled : status;
 }

@@ -38,17 +38,6 @@ enum gm_status gm_site_appended_files_create(const char *folder, const struct gm
     return file_put(folder, "joined", (struct gm_bytes){head, sizeof head}, err);
 }
 
-void gm_site_appended_remove(const char *folder)
-{
-    static const char *const names[] = {"joined", "header", "names"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        char *path = gm_path_join(folder, names[i]);
-        if (path != NULL)
-            gm_path_discard(path); /* Most datasets have no such file. */
-        gm_mem_free(path);
-    }
-}
-
 /* ---- reading ---- */
 
 static const uint8_t *row_at(const struct gm_site_appended *joined, uint64_t row)

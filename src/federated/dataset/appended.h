@@ -34,7 +34,6 @@ struct gm_site_appender {
 enum gm_status gm_site_appended_files_create(const char *folder, const struct gm_hash *commitment,
                                              uint64_t at_bytes, struct gm_bytes header,
                                              struct gm_bytes who, struct gm_error *err) GM_MUST_USE;
-void gm_site_appended_remove(const char *folder);
 
 /* Reads at most `most` appended records, or none if the file is missing. `inputs` is the number of
    input columns in a record. */

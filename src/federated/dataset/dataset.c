@@ -4,7 +4,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "federated/dataset/appended.h"
+#include "federated/dataset/people.h"
 #include "federated/dataset/record.h"
 
 char *gm_site_path(const char *private_dir, const char *kind, const char *name)
@@ -15,10 +15,10 @@ char *gm_site_path(const char *private_dir, const char *kind, const char *name)
     return path;
 }
 
-/* ---- listing, removing and keys ---- */
+/* ---- listing, buyers and keys ---- */
 
-static enum gm_status names_list(const char *private_dir, const char *kind, gm_site_take *take,
-                                 void *ctx, struct gm_error *err)
+enum gm_status gm_site_names_list(const char *private_dir, const char *kind, gm_site_take *take,
+                                  void *ctx, struct gm_error *err)
 {
     struct gm_names names;
     struct gm_error why;
@@ -43,70 +43,39 @@ static enum gm_status names_list(const char *private_dir, const char *kind, gm_s
 enum gm_status gm_site_datasets_list(const char *private_dir, gm_site_take *take, void *ctx,
                                      struct gm_error *err)
 {
-    return names_list(private_dir, "sets", take, ctx, err);
+    return gm_site_names_list(private_dir, "sets", take, ctx, err);
 }
 
 enum gm_status gm_site_budgets_list(const char *private_dir, gm_site_take *take, void *ctx,
                                     struct gm_error *err)
 {
-    return names_list(private_dir, "budgets", take, ctx, err);
+    return gm_site_names_list(private_dir, "budgets", take, ctx, err);
 }
 
-struct holding {
-    const char *private_dir;
-    struct gm_blob_store *store;
-};
-
-static enum gm_status dataset_blobs_hold(void *ctx, const char *name, struct gm_error *err)
+enum gm_status gm_site_dataset_require(const char *private_dir, const char *name,
+                                       struct gm_error *err)
 {
-    const struct holding *holding = ctx;
-    struct gm_site_record record;
-    char *folder = gm_site_path(holding->private_dir, "sets", name);
-    enum gm_status status = folder != NULL ? gm_site_record_read(folder, &record, err)
-                                           : gm_error_no_memory_for(err, name);
-    gm_mem_free(folder);
-    GM_TRY(status);
-    const bool whole = gm_blob_store_hold(holding->store, &record.x.root) &&
-                       gm_blob_store_hold(holding->store, &record.y.root) &&
-                       gm_blob_store_hold(holding->store, &record.people);
-    return whole ? GM_OK
-                 : gm_error_set(err, GM_NOT_FOUND, "dataset \"%s\": its data is gone: add it again",
-                                name);
-}
-
-/* Takes a reference to each dataset's blobs, so that the sweep deletes only the others. */
-enum gm_status gm_site_blobs_sweep(const char *private_dir, struct gm_error *err)
-{
-    struct holding holding = {.private_dir = private_dir};
-    char *blobs = gm_path_join(private_dir, "blobs");
-    enum gm_status status = blobs != NULL ? gm_blob_store_open(blobs, 0, &holding.store, err)
-                                          : gm_error_no_memory_for(err, private_dir);
-    if (status == GM_OK)
-        status = gm_site_datasets_list(private_dir, dataset_blobs_hold, &holding, err);
-    if (status == GM_OK)
-        gm_blob_store_sweep(holding.store);
-    gm_blob_store_close(holding.store);
-    gm_mem_free(blobs);
-    return status;
-}
-
-enum gm_status gm_site_dataset_remove(const char *private_dir, const char *name,
-                                      struct gm_error *err)
-{
-    static const char *const files[] = {"set", "policy.json"};
+    struct gm_file_info info;
     char *folder = gm_site_path(private_dir, "sets", name);
-    enum gm_status status = folder != NULL ? GM_OK : gm_error_no_memory_for(err, name);
-    for (size_t i = 0; i < sizeof files / sizeof *files && status == GM_OK; i++) {
-        char *path = gm_path_join(folder, files[i]);
-        status = path != NULL ? gm_path_remove(path, err) : gm_error_no_memory_for(err, name);
-        gm_mem_free(path);
-    }
-    if (status == GM_OK)
-        gm_site_appended_remove(folder);
-    if (status == GM_OK)
-        status = gm_dir_remove(folder, err);
+    const bool missing = !gm_card_name_valid(name) ||
+                         (folder != NULL && gm_path_info(folder, &info, NULL) == GM_NOT_FOUND);
     gm_mem_free(folder);
-    return status == GM_OK ? gm_site_blobs_sweep(private_dir, err) : status;
+    return missing ? gm_error_set(err, GM_NOT_FOUND, "%s: no dataset \"%s\"", private_dir, name)
+                   : GM_OK;
+}
+
+enum gm_status gm_site_dataset_buyers_set(const char *private_dir, const char *name,
+                                          const struct gm_key_public *buyers, size_t count,
+                                          struct gm_error *err)
+{
+    char *folder = gm_site_path(private_dir, "sets", name);
+    char *path = folder == NULL ? NULL : gm_path_join(folder, "policy.json");
+    const enum gm_status status = path != NULL
+                                      ? gm_site_policy_buyers_store(path, buyers, count, err)
+                                      : gm_error_no_memory_for(err, name);
+    gm_mem_free(path);
+    gm_mem_free(folder);
+    return status;
 }
 
 static enum gm_status key_make(const char *private_dir, const char *path, struct gm_key *out,
@@ -170,6 +139,8 @@ static enum gm_status dataset_load(struct gm_site_dataset *set, struct gm_error 
     enum gm_status status = policy != NULL ? gm_site_policy_load_stored(policy, &set->policy, err)
                                            : gm_error_no_memory_for(err, folder);
     gm_mem_free(policy);
+    if (status == GM_OK && set->policy.columns.count > 0)
+        gm_site_policy_columns_digest(&set->policy, set->card.form);
     return status;
 }
 

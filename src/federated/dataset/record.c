@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "trust/cbor/cbor.h"
 
-/* Version 1 has the same fields. */
-enum { VERSION = 2, RECORD_BYTES_MAX = 4096 };
+/* Versions 1 and 2 have the same fields, but their cards do not state the form of texts. */
+enum { VERSION = 3, RECORD_BYTES_MAX = 4096 };
 
 enum gm_status gm_site_record_write(const struct gm_site_record *record, const char *folder,
                                     struct gm_error *err)

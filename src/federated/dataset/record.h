@@ -16,7 +16,5 @@ enum gm_status gm_site_record_write(const struct gm_site_record *record, const c
                                     struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_site_record_read(const char *folder, struct gm_site_record *out,
                                    struct gm_error *err) GM_MUST_USE;
-/* Deletes the private blobs that no dataset refers to. */
-enum gm_status gm_site_blobs_sweep(const char *private_dir, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -6,8 +6,10 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/scratch.h"
 #include "data/json_records.h"
 #include "data/text/text_record.h"
+#include "data/text/text_record_site.h"
 #include "federated/dataset/lines.h"
 #include "federated/dataset/people.h"
 #include "model/json.h"
@@ -31,8 +33,22 @@ static enum gm_status person_read(const json_t *record, const char *person, stru
     return who->status;
 }
 
+/* Requires that all records are conversations, or that none is. The card can then say which, since
+   no single person's record decides it. */
+static enum gm_status form_note(const json_t *record, bool first, bool *chat, struct gm_error *err)
+{
+    enum gm_record_kind kind;
+    GM_TRY(gm_text_record_site_read(record, NULL, &kind, NULL, err));
+    if (first)
+        *chat = kind == GM_RECORD_CHAT;
+    if (*chat == (kind == GM_RECORD_CHAT))
+        return GM_OK;
+    return gm_error_set(err, GM_INVALID,
+                        "conversations and other texts are mixed; add them as two datasets");
+}
+
 static enum gm_status people_read(struct gm_text_file *file, const char *person, struct gm_buf *who,
-                                  struct gm_error *err)
+                                  bool *chat, struct gm_error *err)
 {
     struct gm_json_records records;
     enum gm_status status;
@@ -41,9 +57,12 @@ static enum gm_status people_read(struct gm_text_file *file, const char *person,
     gm_json_records_init(&records, file);
     while ((status = gm_json_records_next(&records, &record, &line, err)) == GM_OK &&
            record != NULL) {
+        const bool first = who->size_bytes == 0;
         status = person_read(record, person, who, err);
         if (status == GM_OK)
             status = gm_text_record_site_check(record, err);
+        if (status == GM_OK)
+            status = form_note(record, first, chat, err);
         json_decref(record);
         if (status != GM_OK) {
             (void)gm_error_at(err, status, "%s:%" PRIu64, file->file.path, line);
@@ -55,12 +74,12 @@ static enum gm_status people_read(struct gm_text_file *file, const char *person,
 }
 
 enum gm_status gm_site_texts_read(const char *path, const char *person, struct gm_buf *who,
-                                  struct gm_buf *text, struct gm_error *err)
+                                  struct gm_buf *text, bool *chat, struct gm_error *err)
 {
     struct gm_text_file file;
     uint64_t size_bytes;
     GM_TRY(gm_text_file_open(&file, path, err));
-    const enum gm_status status = people_read(&file, person, who, err);
+    const enum gm_status status = people_read(&file, person, who, chat, err);
     gm_text_file_close(&file);
     return status == GM_OK ? gm_lines_read(path, text, &size_bytes, err) : status;
 }
@@ -144,46 +163,13 @@ static enum gm_status rows_make(const struct gm_site_dataset *set,
     return status;
 }
 
-/* Removes the temporary folder, which holds the text and any of the job's model files. */
-static void folder_remove(const char *folder)
-{
-    static const char *const names[] = {"texts.jsonl",
-                                        "config.json",
-                                        "adapter_config.json",
-                                        "tokenizer.json",
-                                        "tokenizer_config.json",
-                                        "special_tokens_map.json",
-                                        "added_tokens.json",
-                                        "chat_template.jinja",
-                                        "generation_config.json",
-                                        "chat_template.json",
-                                        "preprocessor_config.json",
-                                        "processor_config.json",
-                                        "video_preprocessor_config.json",
-                                        "missing_tower.json",
-                                        "base_config_overrides.json",
-                                        "prompt_defaults.json",
-                                        "chat_template.original.jinja",
-                                        "LICENSE",
-                                        "LICENSE.txt",
-                                        "LICENSE.md",
-                                        "NOTICE"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        char *path = gm_path_join(folder, names[i]);
-        if (path != NULL)
-            gm_path_discard(path); /* Most of these files do not exist. */
-        gm_mem_free(path);
-    }
-    (void)gm_dir_remove(folder, NULL);
-}
-
 enum gm_status gm_site_texts_make(const struct gm_site_dataset *set, struct gm_bytes files,
                                   uint64_t seq, const struct gm_log *log, struct gm_site_texts *out,
                                   struct gm_error *err)
 {
     struct gm_model_files voice = {0};
     struct gm_error fault = {0};
-    char *folder = gm_path_join(set->folder, "reading");
+    char *folder = gm_path_join(set->folder, GM_SITE_READING_FOLDER);
     char *path = folder == NULL ? NULL : gm_path_join(folder, "texts.jsonl");
     *out = (struct gm_site_texts){.set = set->root, .seq = seq};
     enum gm_status status =
@@ -192,12 +178,18 @@ enum gm_status gm_site_texts_make(const struct gm_site_dataset *set, struct gm_b
         status = gm_result_files_write(files, folder, err);
     if (status == GM_OK)
         status = gm_model_files_open(folder, &voice, err);
+    /* This refusal reveals only what the public card says. */
+    if (status == GM_OK && gm_card_is_chat(&set->card) && voice.chat == NULL)
+        status = gm_error_set(err, GM_REFUSED,
+                              "dataset \"%s\" has conversations, and the job has none of the "
+                              "built-in chat templates",
+                              set->card.name);
     if (status == GM_OK)
         status = gm_site_error_redact(log, rows_make(set, &voice, path, log, out, &fault), &fault,
                                       "texts", err);
     gm_model_files_close(&voice);
     if (folder != NULL)
-        folder_remove(folder);
+        gm_tree_remove(folder);
     gm_mem_free(path);
     gm_mem_free(folder);
     if (status != GM_OK)

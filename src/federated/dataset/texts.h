@@ -5,6 +5,9 @@
 
 #include "federated/dataset/dataset.h"
 
+/* While a dataset is tokenized, this folder inside its own holds a copy of its text. */
+#define GM_SITE_READING_FOLDER "reading"
+
 struct gm_site_texts {
     struct gm_hash set, reader;
     uint64_t seq;
@@ -21,7 +24,8 @@ enum gm_status gm_site_texts_make(const struct gm_site_dataset *set, struct gm_b
 void gm_site_texts_fini(struct gm_site_texts *texts);
 
 /* Reads a JSON Lines file into `text`, and each record's person into `who`. `person` is the name of
-   the field that identifies the person. */
+   the field that identifies the person. *chat says whether the records are conversations. */
 enum gm_status gm_site_texts_read(const char *path, const char *person, struct gm_buf *who,
-                                  struct gm_buf *text, struct gm_error *err) GM_MUST_USE;
+                                  struct gm_buf *text, bool *chat,
+                                  struct gm_error *err) GM_MUST_USE;
 #endif

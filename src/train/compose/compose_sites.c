@@ -176,38 +176,6 @@ void gm_compose_rounds(struct gm_composed *out)
         .judge_count = recipe->judges ? recipe->evaluate[0].count : 0};
 }
 
-/* Checks that the sites can use the chat template. They skip conversations that they cannot format,
-   and do not tell the buyer. Whether they have any conversations is private too, so an unsupported
-   template of the base model causes only a warning. */
-static enum gm_status template_check(struct gm_composed *out, struct gm_error *err)
-{
-    const struct gm_job *job = out->job;
-    struct gm_model_files files;
-    struct gm_error why;
-    char *path = job->chat_template != NULL ? gm_job_path(job, job->chat_template) : NULL;
-    if (job->chat_template != NULL && path == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const enum gm_status status = gm_model_files_open_adapted(job->base, NULL, path, &files, &why);
-    const bool built_in = files.chat != NULL;
-    gm_mem_free(path);
-    gm_model_files_close(&files);
-    /* An outline may have only the model's config, and no tokenizer files. */
-    if (status == GM_NOT_FOUND && job->chat_template == NULL)
-        return GM_OK;
-    if (status != GM_OK)
-        return gm_error_set(err, status, "%s", why.text);
-    if (!built_in && job->chat_template != NULL)
-        return gm_error_set(err, GM_UNSUPPORTED,
-                            "chat_template: federated sites use only the built-in chat templates, "
-                            "and %s is not one of them",
-                            job->chat_template);
-    if (!built_in)
-        (void)snprintf(out->text.notes, sizeof out->text.notes, "%s",
-                       "The model has none of the built-in chat templates, so the sites will skip "
-                       "all conversations and train only on texts and completions.\n");
-    return GM_OK;
-}
-
 /* Imports the buyer's own data, which is used only for evaluations. They read all of it, up to
    "eval_batches" batches. */
 static enum gm_status evaluation_data_import(struct gm_composed *out, struct gm_error *err)
@@ -233,6 +201,110 @@ static enum gm_status evaluation_data_import(struct gm_composed *out, struct gm_
 enum gm_status gm_compose_sites(struct gm_composed *out, struct gm_error *err)
 {
     GM_TRY(recipe_sites_add(out, err));
-    GM_TRY(evaluation_data_import(out, err));
-    return out->recipe.texts && out->job->base != NULL ? template_check(out, err) : GM_OK;
+    return evaluation_data_import(out, err);
+}
+
+/* ---- checking a job before it is submitted ---- */
+
+/* What the cards of a job say about its records. A card that was not found has no name. */
+struct survey {
+    struct gm_card first;    /* The others must have its number of classes. */
+    struct gm_card table;    /* The first table that states its columns. */
+    struct gm_card chat;     /* The first dataset of conversations. */
+    struct gm_card unstated; /* The first dataset of texts that may have conversations. */
+};
+
+static bool is_found(const struct gm_card *card)
+{
+    return card->name[0] != '\0';
+}
+
+static enum gm_status card_survey(struct survey *survey, const struct gm_card *card,
+                                  struct gm_error *err)
+{
+    const bool stated = card->form[0] != '\0', table = stated && !card->text;
+    if (!is_found(&survey->first))
+        survey->first = *card;
+    if (table && !is_found(&survey->table))
+        survey->table = *card;
+    if (gm_card_is_chat(card) && !is_found(&survey->chat))
+        survey->chat = *card;
+    if (card->text && !stated && !is_found(&survey->unstated))
+        survey->unstated = *card;
+    if (card->classes != survey->first.classes)
+        return gm_error_set(err, GM_INVALID, "dataset \"%s\" has %llu classes, and \"%s\" has %llu",
+                            card->name, (unsigned long long)card->classes, survey->first.name,
+                            (unsigned long long)survey->first.classes);
+    if (table && strcmp(card->form, survey->table.form) != 0)
+        return gm_error_set(
+            err, GM_INVALID,
+            "dataset \"%s\" has other columns than \"%s\": their policies need the "
+            "same \"target\", and the same \"columns\" with the same order and ranges",
+            card->name, survey->table.name);
+    return GM_OK;
+}
+
+/* Sites skip a conversation that they cannot format, and must not tell the buyer. Only the cards
+   can therefore show that a job would spend privacy budgets on nothing. */
+static enum gm_status missing_template_judge(struct gm_composed *out, const struct survey *survey,
+                                             bool has_other, struct gm_error *err)
+{
+    if (out->job->chat_template != NULL)
+        return gm_error_set(err, GM_UNSUPPORTED,
+                            "chat_template: federated sites use only the built-in chat templates, "
+                            "and %s is not one of them",
+                            out->job->chat_template);
+    if (is_found(&survey->chat))
+        return gm_error_set(
+            err, GM_UNSUPPORTED,
+            "dataset \"%s\" has conversations, but sites use only the built-in chat "
+            "templates, and the model has none of them; name one in \"chat_template\"",
+            survey->chat.name);
+    if (is_found(&survey->unstated) && has_other)
+        return gm_error_set(
+            err, GM_UNSUPPORTED,
+            "dataset \"%s\" may have conversations, but sites use only the built-in "
+            "chat templates, and the model has another; name a built-in one in "
+            "\"chat_template\", or end the card with \"+plain\" if it has none",
+            survey->unstated.name);
+    if (is_found(&survey->unstated))
+        (void)snprintf(out->text.notes, sizeof out->text.notes, "%s",
+                       "The model has no chat template, so the sites will skip any conversations "
+                       "and train only on texts and completions.\n");
+    return GM_OK;
+}
+
+static enum gm_status template_check(struct gm_composed *out, const struct survey *survey,
+                                     struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    struct gm_model_files files;
+    struct gm_error why;
+    char *path = job->chat_template != NULL ? gm_job_path(job, job->chat_template) : NULL;
+    if (job->chat_template != NULL && path == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status = gm_model_files_open_adapted(job->base, NULL, path, &files, &why);
+    const bool built_in = files.chat != NULL, has_any = json_object_size(files.templates) > 0;
+    gm_mem_free(path);
+    gm_model_files_close(&files);
+    /* An outline may have only the model's config, and no tokenizer files. */
+    if (status == GM_NOT_FOUND && job->chat_template == NULL)
+        return GM_OK;
+    if (status != GM_OK)
+        return gm_error_set(err, status, "%s", why.text);
+    return built_in ? GM_OK : missing_template_judge(out, survey, has_any, err);
+}
+
+enum gm_status gm_compose_sites_check(struct gm_composed *out, struct gm_error *err)
+{
+    struct survey survey = {.first = {.name = ""}};
+    for (uint32_t i = 0; i < out->recipe.site_count; i++) {
+        struct gm_card card;
+        GM_TRY(
+            gm_card_parse(&card, json_string_value(json_array_get(out->job->data.sets, i)), err));
+        const enum gm_status status = card_survey(&survey, &card, err);
+        if (status != GM_OK)
+            return gm_error_at(err, status, "data.sets: number %u", i + 1);
+    }
+    return survey.first.text && out->job->base != NULL ? template_check(out, &survey, err) : GM_OK;
 }

@@ -19,6 +19,9 @@ from torch import nn
 
 LENGTH = 9
 
+# This is the public key of the first test vector in RFC 8032.
+BUYER = "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a"
+
 
 def classify(model, x, y):
     return F.cross_entropy(model(x), y)
@@ -66,7 +69,8 @@ def check_records(model, public, private, loss=None):
     for array in "xy":
         theirs = pathlib.Path(f"job/validation_{array}.npy").read_bytes()
         assert (out / f"{array}.npy").read_bytes() == theirs
-    pathlib.Path("policy.json").write_text('{"epsilon": 1, "delta": 1e-5}')
+    policy = {"buyers": [BUYER], "epsilon": 1, "delta": 1e-5}
+    pathlib.Path("policy.json").write_text(json.dumps(policy))
     words = ["data", "add", "rows", "site", "--policy", "policy.json", "--dir", "worker", "--json"]
     card = json.loads(subprocess.check_output([os.environ["GM_PROGRAM"], *words]))["card"]
     data = {"kind": "private", "sets": [card]}
