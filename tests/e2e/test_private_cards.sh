@@ -78,6 +78,9 @@ refused '"chats" may have conversations' "${chats%+*}"
 taken "$notes"
 say "ok: conversations need a built-in template"
 
+sed 's/"user"/"system"/' chats.jsonl >short.jsonl
+short=$(card_add short short.jsonl)
+
 # The site itself refuses a buyer who has changed the card's ending.
 submit "${chats%+*}+plain" || fail "$(cat said.txt)"
 worker_start house
@@ -85,3 +88,19 @@ worker_start site
 until_true grep -q '"chats" has conversations' site.log
 [ "$("$gradmill" data show chats --dir site --json | number_field budget_steps)" = 0 ] || fail "the budget was spent"
 say "ok: the site spends nothing on a job that cannot read its conversations"
+ask cancel "$(text_field job <said.txt)" >/dev/null 2>&1
+
+# This is the template of Qwen 2's base models, which is built in.
+printf %s "{% for message in messages %}{% if loop.first and messages[0]['role'] != 'system' %}{{ '<|im_start|>system
+You are a helpful assistant<|im_end|>
+' }}{% endif %}{{'<|im_start|>' + message['role'] + '
+' + message['content'] + '<|im_end|>' + '
+'}}{% endfor %}{% if add_generation_prompt %}{{ '<|im_start|>assistant
+' }}{% endif %}" >qwen.jinja
+model='"model": { "base": "base" }, "chat_template": "qwen.jinja", "adapter": { "rank": 2 }, "train": { "steps": 1, "batch": 4, "seq": 24 }'
+submit "$short" || fail "$(cat said.txt)"
+job=$(text_field job <said.txt)
+job_wait
+[ "$("$gradmill" data show short --dir site --json | number_field steps)" = 1 ] || fail "the site took no step"
+! grep 'can use' site.log || fail "the site skipped conversations"
+say "ok: a built-in template in the job is the remedy"

@@ -23,7 +23,7 @@ for site in $sites; do
     sed -i "s/SITE $site/$(text_field card <"$dir/site$site.txt")/" "$dir/presses.json"
 done
 
-grep -q ':v2"' "$dir/presses.json" || fail "a card lacks the protocol's version"
+grep -q ':v2+' "$dir/presses.json" || fail "a card lacks the protocol's version"
 
 # shellcheck disable=SC2119 # none of the arguments
 broker_start
