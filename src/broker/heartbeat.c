@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/devices/failures.h"
+#include "broker/devices/sites.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/upload_cap.h"
@@ -85,6 +86,8 @@ enum gm_status gm_broker_release(struct gm_broker *broker, const struct gm_msg_r
                                       release->reason == GM_RELEASE_FAULT ? GM_BROKER_BLAME_DEVICE
                                                                           : GM_BROKER_BLAME_OPEN,
                                       job->failure));
+    if (job != NULL && release->declined != 0)
+        gm_broker_site_declined(broker, job, lease);
     if (gm_broker_lease_is_declined(broker, lease, release))
         GM_TRY(gm_broker_declined_lease_end(broker, lease));
     else if (lease->segment != NULL)

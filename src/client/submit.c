@@ -13,6 +13,7 @@
 #include "client/offers.h"
 #include "client/order.h"
 #include "client/terms.h"
+#include "train/compose/compose_sites.h"
 #include "train/compose/compose_words.h"
 #include "train/local/exported_precision.h"
 #include "trust/blake3/blake3.h"
@@ -394,6 +395,8 @@ static enum gm_status job_compose_and_use(struct gm_market *market,
         &asked, outline ? GM_COMPOSE_OUTLINE : GM_COMPOSE_TRAINING, store, &composed, err);
     if (status == GM_OK) {
         status = gm_exported_precision_check(&composed, err);
+        if (status == GM_OK)
+            status = gm_compose_sites_check(&composed, err);
         if (status == GM_OK && market->tell != NULL)
             job_warnings_tell(market, &composed);
         if (status == GM_OK)

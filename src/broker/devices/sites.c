@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "broker/billing/budget.h"
 #include "broker/state/absence.h"
 #include "broker/state/list.h"
@@ -15,6 +16,15 @@
 #include "job/secagg.h"
 
 enum { SITE_WAIT_MS = 30000, SITE_AWAY_WAIT_MS = 5000, SITES_NAMED_MAX = 12 };
+
+/* A site's time of last contact has this value from when it declines a task until it delivers one.
+ */
+static const uint64_t DECLINED_MONO_MS = UINT64_MAX;
+
+static bool has_declined(const struct gm_broker_job *job, size_t site)
+{
+    return job->federation.seen_mono_ms[site] == DECLINED_MONO_MS;
+}
 
 /* ---- the index of sites, by their datasets' hashes ---- */
 
@@ -124,6 +134,8 @@ enum gm_status gm_broker_site_note(const struct gm_broker *broker, struct gm_bro
         job->federation.away_count + away - job->federation.away[task.index];
     job->federation.away[task.index] = away;
     job->federation.site_mono_ms = broker->event->now.mono_ms;
+    if (!away && has_declined(job, task.index))
+        job->federation.seen_mono_ms[task.index] = broker->event->now.mono_ms;
     return away && !has_missed(job, task.index) ? site_mark_missed(job, task.index) : GM_OK;
 }
 
@@ -137,7 +149,7 @@ static uint32_t quorum_of(const struct gm_broker_job *job)
 static bool is_absent(const struct gm_broker_job *job, uint32_t site, uint64_t mono_ms)
 {
     const uint64_t seen_ms = job->federation.seen_mono_ms[site];
-    return seen_ms == 0 || mono_ms > seen_ms + SITE_AWAY_WAIT_MS;
+    return seen_ms == 0 || has_declined(job, site) || mono_ms > seen_ms + SITE_AWAY_WAIT_MS;
 }
 
 static bool is_federated(const struct gm_broker_job *job)
@@ -146,13 +158,14 @@ static bool is_federated(const struct gm_broker_job *job)
 }
 
 /* Whether the round waits for its quorum: too few sites are present, and none has been given a
-   task. */
+   task. A site that has declined is still offered its task, to learn whether it has relented. */
 static bool awaits_quorum(const struct gm_broker_job *job)
 {
     for (uint32_t i = 0; !job->federation.quorate && i < job->recipe.site_count; i++) {
         const struct gm_broker_task *task =
             gm_broker_task_find(job, (struct gm_task_id){GM_TASK_GRADIENT, job->step, 0, i});
-        if (task == NULL || task->state != GM_BROKER_READY)
+        if (task == NULL || (task->state != GM_BROKER_READY &&
+                             !(task->state == GM_BROKER_LEASED && has_declined(job, i))))
             return false;
     }
     return !job->federation.quorate;
@@ -164,9 +177,12 @@ static void sites_mark_seen(const struct gm_broker *broker, struct gm_broker_job
     for (uint32_t i = 0; i < request->site_count; i++) {
         const struct gm_hash *set = &request->sites[i];
         for (size_t at = dataset_index(job, set);
-             dataset_is_at(job, at, set) && gm_broker_job_admits(broker, job, &request->key); at++)
-            job->federation.seen_mono_ms[job->federation.sites[at] - job->recipe.sites] =
-                broker->event->now.mono_ms;
+             dataset_is_at(job, at, set) && gm_broker_job_admits(broker, job, &request->key);
+             at++) {
+            const size_t site = (size_t)(job->federation.sites[at] - job->recipe.sites);
+            if (!has_declined(job, site))
+                job->federation.seen_mono_ms[site] = broker->event->now.mono_ms;
+        }
     }
 }
 
@@ -180,6 +196,17 @@ static void quorum_state_update(const struct gm_broker *broker, struct gm_broker
         job->federation.gathered_mono_ms = now;
     job->news |= !job->federation.quorate && present == quorum_of(job);
     job->federation.quorate = present == quorum_of(job);
+}
+
+void gm_broker_site_declined(const struct gm_broker *broker, struct gm_broker_job *job,
+                             const struct gm_broker_lease *lease)
+{
+    if (!is_federated(job) || !gm_broker_is_sites(job, lease->task.kind) ||
+        gm_broker_is_house(broker, &lease->key))
+        return;
+    job->federation.seen_mono_ms[lease->task.index] = DECLINED_MONO_MS;
+    job->news = true;
+    quorum_state_update(broker, job);
 }
 
 void gm_broker_sites_heard(struct gm_broker *broker, const struct gm_broker_parked *request)
@@ -234,11 +261,27 @@ bool gm_broker_sites_awaited(const struct gm_broker_job *job, uint64_t mono_ms,
         if (is_absent(job, i, mono_ms))
             site_append(out, i, &count);
     }
+    if (job->failure[0] != '\0')
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "; last failure: %.300s", job->failure);
     return true;
+}
+
+static void declining_sites_append(const struct gm_broker_job *job,
+                                   char out[static GM_WIRE_TEXT_MAX])
+{
+    for (uint32_t i = 0, count = 0; is_federated(job) && i < job->recipe.site_count; i++) {
+        if (!has_declined(job, i))
+            continue;
+        if (count == 0)
+            gm_text_append(out, GM_WIRE_TEXT_MAX, "%ssites that decline this job or its buyer: ",
+                           out[0] != '\0' ? "; " : "");
+        site_append(out, i, &count);
+    }
 }
 
 void gm_broker_sites_missed(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
 {
+    declining_sites_append(job, out);
     const size_t length = strlen(out);
     if (job->federation.missed.size_bytes == 0)
         return;
@@ -327,13 +370,14 @@ bool gm_broker_slot_serves_site(const struct gm_broker *broker, const struct gm_
 }
 
 static struct gm_broker_task *dataset_task_pick(const struct gm_broker_job *job,
-                                                const struct gm_hash *set, uint32_t level)
+                                                const struct gm_hash *set, uint32_t level,
+                                                bool waits)
 {
     for (size_t at = dataset_index(job, set); dataset_is_at(job, at, set); at++) {
         const uint32_t shard = (uint32_t)(job->federation.sites[at] - job->recipe.sites);
         struct gm_broker_task *task = gm_broker_task_find(
             job, (struct gm_task_id){GM_TASK_GRADIENT, job->step, level, shard});
-        if (task != NULL && task->state == GM_BROKER_READY)
+        if (task != NULL && task->state == GM_BROKER_READY && (!waits || has_declined(job, shard)))
             return task;
     }
     return NULL;
@@ -357,14 +401,15 @@ struct gm_broker_task *gm_broker_site_pick(const struct gm_broker *broker,
                                            const struct gm_broker_job *job,
                                            const struct gm_broker_parked *request)
 {
-    if (awaits_quorum(job))
-        return NULL;
+    const bool waits = awaits_quorum(job);
     for (uint32_t level = 0; level < gm_cost_gradient_levels(&job->recipe); level++) {
         for (uint32_t i = 0; i < request->site_count; i++) {
-            struct gm_broker_task *task = dataset_task_pick(job, &request->sites[i], level);
+            struct gm_broker_task *task = dataset_task_pick(job, &request->sites[i], level, waits);
             if (task != NULL)
                 return task;
         }
     }
-    return stands_in_for_late_site(broker, job, request) ? late_site_task_pick(broker, job) : NULL;
+    return !waits && stands_in_for_late_site(broker, job, request)
+               ? late_site_task_pick(broker, job)
+               : NULL;
 }

@@ -31,7 +31,8 @@ bool gm_broker_slot_has_job_dataset(const struct gm_broker_job *job,
 bool gm_broker_slot_serves_site(const struct gm_broker *broker, const struct gm_broker_job *job,
                                 const struct gm_broker_parked *request);
 /* Returns a ready task for one of the slot's datasets or, to a trusted worker, the task of a late
-   site. Returns NULL if there is none, or if the round awaits its quorum. */
+   site. Returns NULL if there is none, or if the round awaits its quorum and the site has not
+   declined. */
 struct gm_broker_task *gm_broker_site_pick(const struct gm_broker *broker,
                                            const struct gm_broker_job *job,
                                            const struct gm_broker_parked *request);
@@ -41,12 +42,15 @@ bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_br
                               char out[static GM_WIRE_TEXT_MAX]);
 /* Marks the request's datasets as present, which may complete a quorum. */
 void gm_broker_sites_heard(struct gm_broker *broker, const struct gm_broker_parked *request);
+/* Counts the site that declined this lease as absent, so that the job waits and loses no rounds. */
+void gm_broker_site_declined(const struct gm_broker *broker, struct gm_broker_job *job,
+                             const struct gm_broker_lease *lease);
 /* Marks the datasets of all waiting requests as present, and reviews each job's quorum. */
 void gm_broker_sites_tick(struct gm_broker *broker);
 /* Whether the next round awaits its quorum. If so, `out` names the absent sites. */
 bool gm_broker_sites_awaited(const struct gm_broker_job *job, uint64_t mono_ms,
                              char out[static GM_WIRE_TEXT_MAX]);
-/* Appends which sites have missed a round, if any has. */
+/* Appends which sites decline the running job, and which have missed a round. */
 void gm_broker_sites_missed(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX]);
 /* Records that `key` has delivered a site's task. If the key is a trusted worker's, the site has
    missed the round. */

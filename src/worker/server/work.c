@@ -39,7 +39,7 @@ struct gm_device *gm_slot_device(const struct gm_slot *slot)
 }
 
 static enum gm_status task_compute(struct gm_slot *slot, const struct gm_task *task,
-                                   struct gm_error *err)
+                                   const char *buyer, struct gm_error *err)
 {
     struct gm_exec_memory memory;
     if (task->profile == GM_PROFILE_PRIVATE) {
@@ -47,6 +47,9 @@ static enum gm_status task_compute(struct gm_slot *slot, const struct gm_task *t
                                             gm_market_source_view(&slot->source), slot->executor,
                                             slot->runner->config.log};
         slot->need_bytes = UINT64_MAX;
+        slot->hand->declined = true;
+        GM_TRY(gm_site_buyer_check(slot->runner->config.site, task, buyer, err));
+        slot->hand->declined = false;
         return gm_site_run(slot->runner->config.site, &place, task, &slot->result, err);
     }
     GM_TRY(gm_executor_run(slot->executor, task, &slot->result, err));
@@ -120,7 +123,7 @@ static enum gm_status task_run(struct gm_slot *slot, const struct gm_lane_job *j
     enum gm_status status = gm_slot_task_admit(slot, &task, err);
     if (status == GM_OK) {
         gm_slot_segment_yield(slot, &task);
-        status = task_compute(slot, &task, err);
+        status = task_compute(slot, &task, job->deal.owner, err);
     }
     gm_task_fini(&task);
     if (status != GM_OK)
