@@ -6,6 +6,7 @@ Files and splits keep their names, so that the library alone decides which are t
 from __future__ import annotations
 
 import argparse
+import contextlib
 import decimal
 import fnmatch
 import glob
@@ -326,11 +327,13 @@ def convert(
         if not (folder / _SOURCE_FILE).is_file():
             work = Path(tempfile.mkdtemp(prefix=f".{folder.name}.", dir=parent))
             try:
-                (work / "whole").mkdir()
+                (work / "whole").mkdir(0o700)
                 _write(source, work / "whole", progress)
                 (work / "whole").rename(folder)
             finally:
                 shutil.rmtree(work)
+        with contextlib.suppress(OSError):  # The folder may be another user's, or read-only.
+            folder.chmod(0o700)
     except OSError as cause:
         raise error("IO", f"{given} could not be converted: {cause}") from None
     pattern = source.pattern or _source_note_read(folder).get("files", "")

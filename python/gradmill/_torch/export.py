@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import numbers
 import re
 import tempfile
@@ -184,6 +185,9 @@ def export(
             document.graph["columns"] = columns.describe(document, rows)
         files.write_model(scratch, document.graph, document.tensors(step.weights))
         _write_job(scratch, out.name, rows.count * copies, validation, precision)
+        for array in scratch.glob("*.npy"):
+            with contextlib.suppress(OSError):  # Some file systems have no modes.
+                array.chmod(0o600)
         out.mkdir(parents=True, exist_ok=True)
         for file in reversed(_FILES):
             (out / file).unlink(missing_ok=True)

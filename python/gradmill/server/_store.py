@@ -91,7 +91,9 @@ class Store:
         self._db.executescript(_SCHEMA)
         shutil.rmtree(folder / "tmp", ignore_errors=True)
         for name in ("files", "jobs", "tmp"):
-            (folder / name).mkdir(exist_ok=True)
+            (folder / name).mkdir(0o700, exist_ok=True)
+            with contextlib.suppress(OSError):  # Some file systems have no modes.
+                (folder / name).chmod(0o700)
 
     @contextlib.contextmanager
     def transaction(self) -> Iterator[None]:

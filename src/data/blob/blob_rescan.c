@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "data/blob/blob_folder.h"
 #include "data/blob/blob_store_impl.h"
 #include "trust/blake3/blake3.h"
 
@@ -303,6 +304,8 @@ static enum gm_status replaced_folder_switch(const struct scan *scan)
     if (gm_dir_info(named, &now, NULL) == GM_OK && gm_dir_info(store->dir, &old, NULL) == GM_OK &&
         !gm_file_id_equal(now.id, old.id) && !is_receiving(store)) {
         status = old.name_count == 0 ? GM_OK : folder_files_visit(scan, file_migrate);
+        if (status == GM_OK)
+            status = gm_blob_folder_make(store->folder, scan->err);
         if (status == GM_OK && !is_stopped(scan))
             status = gm_dir_handle_retarget(store->dir, named, scan->err);
     }

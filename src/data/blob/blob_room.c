@@ -1,6 +1,6 @@
 /* Computes a blob store's capacity, and reserves part of it for other, temporary files. */
-#include "base/file.h"
 #include "base/mem.h"
+#include "data/blob/blob_folder.h"
 #include "data/blob/blob_store_impl.h"
 
 enum gm_status gm_blob_store_room(struct gm_blob_store *store, uint64_t *size_bytes,
@@ -29,7 +29,7 @@ enum gm_status gm_blob_store_recreate(struct gm_blob_store *store, bool *deleted
     *deleted = gm_dir_info(store->dir, &info, NULL) != GM_OK || info.name_count == 0;
     if (!*deleted)
         return GM_OK;
-    GM_TRY(gm_dir_make(store->folder, 0755, err));
+    GM_TRY(gm_blob_folder_make(store->folder, err));
     GM_TRY(gm_dir_open(store->folder, &made, err));
     const enum gm_status status = gm_dir_handle_retarget(store->dir, made, err);
     gm_dir_close(&made);

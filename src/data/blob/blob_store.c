@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "data/blob/blob_folder.h"
 #include "data/blob/blob_store_impl.h"
 
 char *gm_blob_file_name(char out[GM_BLOB_NAME_CHARS], const struct gm_hash *root,
@@ -152,7 +153,7 @@ static enum gm_status store_open(const char *folder, uint64_t quota_bytes, uint6
                                  struct gm_blob_store **out, struct gm_error *err)
 {
     *out = NULL;
-    GM_TRY(gm_dir_make(folder, 0755, err));
+    GM_TRY(gm_blob_folder_make(folder, err));
     struct gm_blob_store *store = gm_mem_new(1, sizeof *store);
     if (store == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder);

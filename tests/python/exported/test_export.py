@@ -275,6 +275,7 @@ def test_every_row_is_stored_once_and_in_order(count):
     gradmill.export(mlp(), rows, loss=classify, validation=rows[::-1], out="job")
     for prefix, expected in (("", rows), ("validation_", rows[::-1])):
         assert numpy.array_equal(numpy.load(f"job/{prefix}x.npy"), [x for x, _ in expected])
+        assert pathlib.Path(f"job/{prefix}x.npy").stat().st_mode & 0o077 == 0
         assert numpy.load(f"job/{prefix}y.npy").tolist() == [[y] for _, y in expected]
     assert notes() == ""
 

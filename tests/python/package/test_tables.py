@@ -193,6 +193,16 @@ def converted(*words):
     return subprocess.check_output([*program, *words, "."], text=True).strip()
 
 
+def test_only_its_owner_can_read_a_converted_table(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    pq.write_table(pa.table({"text": ["a", "b"]}), "a.parquet")
+    folder = pathlib.Path(converted("a.parquet")).parent
+    assert folder.stat().st_mode & 0o777 == 0o700
+    folder.chmod(0o755)  # An earlier release has made it so.
+    converted("a.parquet")
+    assert folder.stat().st_mode & 0o777 == 0o700
+
+
 def test_results_of_the_first_format_replay_from_their_tables(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     subprocess.run(["tar", "--no-same-owner", "-xJf", STORED / "parquet1.txz"], check=True)
