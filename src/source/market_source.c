@@ -200,8 +200,16 @@ static enum gm_status data_read(void *ctx, const struct gm_hash *root, uint64_t 
     struct gm_market_source *source = ctx;
     if (source->data == NULL)
         return gm_error_set(err, GM_UNSUPPORTED, "there is no folder for datasets");
-    return gm_data_sets_read(source->data, source->transfer, root, offset_bytes, out, size_bytes,
-                             err);
+    return gm_data_sets_read(source->data, source->transfer, root, GM_CACHED_DATASET, offset_bytes,
+                             out, size_bytes, err);
+}
+
+static enum gm_status base_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
+                                void *out, uint64_t size_bytes, struct gm_error *err)
+{
+    struct gm_market_source *source = ctx;
+    return gm_data_sets_read(source->data, source->transfer, root, GM_CACHED_BASE, offset_bytes,
+                             out, size_bytes, err);
 }
 
 /* The owner's own copy, if there is one, or what is kept of an earlier task, or the broker's. The
@@ -212,7 +220,7 @@ static enum gm_status frozen_read(void *ctx, const struct gm_input *input,
 {
     struct gm_market_source *source = ctx;
     const struct gm_task_source memory = {.ctx = source, .read = tensor_read};
-    const struct gm_task_source disk = {.ctx = source, .read = data_read};
+    const struct gm_task_source disk = {.ctx = source, .read = base_read};
     const bool kept = source->data != NULL && gm_data_sets_have(source->data, root);
     if (!kept && !source->strange && source->models.read != NULL) {
         if (source->models.read(source->models.ctx, input, root, sink))

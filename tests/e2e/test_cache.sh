@@ -7,7 +7,8 @@ market_open "$1"
 scratch=$dir/scratch/gradmill
 
 cache_of() { sed -n 's/.*of models and data in \(.*\) (--disk)$/\1/p' "$dir/$1.log" | tail -n 1; }
-has_blobs() { [ -n "$(ls "$1/blobs" 2>/dev/null)" ]; }
+# The dataset itself goes soon after its job, but the notes on it show that it was there.
+has_blobs() { [ -d "$1/blobs" ] && until_true test -e "$1/last-use"; }
 scratch_start() { # NAME
     : >"$dir/$1.log"
     worker_start "$1" --cache "$scratch" --json

@@ -149,15 +149,17 @@ Test(source, half_of_a_weight_is_not_fetched_again_by_the_next_process)
     process_begin(&process, &way, &folder);
     /* Stop the download after the Merkle tree and two pieces. */
     way.depot.stop_at = way.depot.heard + 4;
-    cr_assert_eq(gm_data_sets_read(&process.sets, &way.transfer, &large, 0, &byte, 1, &err),
+    cr_assert_eq(gm_data_sets_read(&process.sets, &way.transfer, &large, GM_CACHED_DATASET, 0,
+                                   &byte, 1, &err),
                  GM_CANCELLED);
     cr_assert_eq(way.depot.pieces_given, 2);
     process_end(&process);
     way.depot.stop_at = 0;
     atomic_store(&way.depot.stop, false);
     process_begin(&process, &way, &folder);
-    cr_assert_eq(gm_data_sets_read(&process.sets, &way.transfer, &large, 0, &byte, 1, &err), GM_OK,
-                 "%s", err.text);
+    cr_assert_eq(gm_data_sets_read(&process.sets, &way.transfer, &large, GM_CACHED_DATASET, 0,
+                                   &byte, 1, &err),
+                 GM_OK, "%s", err.text);
     cr_assert_eq(way.depot.pieces_given, 6, "each came once");
     process_end(&process);
     connection_close(&way);
@@ -191,6 +193,89 @@ Test(source, who_has_the_model_fetches_nothing_of_it)
     cr_assert_eq(weight_pieces_downloaded(&process, &way, 5), 0);
     cr_assert_eq(weight_pieces_downloaded(&process, &way, 4), 0);
     cr_assert_eq(asked, 2, "what was fetched is not looked for");
+    process_end(&process);
+    connection_close(&way);
+    gm_folder_free(&folder);
+}
+
+enum { DAY_S = 24 * 3600, BEGUN_S = 1000 * DAY_S };
+
+static enum gm_status dataset_read(struct process *process, const struct gm_hash *root)
+{
+    struct gm_error err;
+    uint8_t byte;
+    const struct gm_task_source source = gm_market_source_view(&process->market);
+    return source.data(source.ctx, root, 0, &byte, 1, &err);
+}
+
+Test(source, after_a_week_without_use_only_bases_are_left)
+{
+    static struct way way;
+    static struct process process;
+    struct gm_folder folder = gm_folder_new();
+    struct gm_hash stray;
+    struct gm_input input;
+    depot_open(&way.depot);
+    const struct gm_hash whole = depot_blob(&way.depot.blobs, 1000, 1);
+    const struct gm_hash half = depot_blob(&way.depot.blobs, LARGE_BYTES, 2);
+    const struct gm_hash base = weight_blob_store(&way, 0, &input);
+    connection_open(&way);
+    process_begin(&process, &way, &folder);
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 0), PIECES);
+    const uint64_t base_bytes = gm_blob_store_used_bytes(process.store);
+    cr_assert_eq(dataset_read(&process, &whole), GM_OK);
+    way.depot.stop_at = way.depot.heard + 4;
+    cr_assert_eq(dataset_read(&process, &half), GM_CANCELLED);
+    /* An earlier release has left this blob, of which no note tells. */
+    cr_assert_eq(gm_blob_store_put(process.store, gm_message_text("rows"), &stray, NULL), GM_OK);
+    const uint64_t all_bytes = gm_blob_store_used_bytes(process.store);
+    gm_data_sets_expire(&process.sets, BEGUN_S);
+    gm_data_sets_notes_save(&process.sets, gm_folder_path(&folder, "notes"));
+    process_end(&process);
+
+    process_begin(&process, &way, &folder);
+    gm_data_sets_notes_load(&process.sets, gm_folder_path(&folder, "notes"));
+    gm_data_sets_expire(&process.sets, BEGUN_S + 7 * DAY_S - 1);
+    cr_assert_eq(gm_blob_store_used_bytes(process.store), all_bytes);
+    gm_data_sets_expire(&process.sets, BEGUN_S + 7 * DAY_S);
+    cr_assert_eq(gm_blob_store_used_bytes(process.store), base_bytes + strlen("rows"));
+    gm_data_sets_expire(&process.sets, BEGUN_S + 14 * DAY_S);
+    cr_assert_eq(gm_blob_store_used_bytes(process.store), base_bytes);
+    cr_assert(gm_data_sets_have(&process.sets, &base));
+    process_end(&process);
+    connection_close(&way);
+    gm_folder_free(&folder);
+}
+
+Test(source, the_brokers_word_deletes_only_a_dataset_that_was_not_read_since_the_question)
+{
+    static struct way way;
+    static struct process process;
+    struct gm_folder folder = gm_folder_new();
+    struct gm_data_sets *sets = &process.sets;
+    struct gm_hash idle[4];
+    struct gm_input input;
+    depot_open(&way.depot);
+    const struct gm_hash rows = depot_blob(&way.depot.blobs, 1000, 1);
+    const struct gm_hash base = weight_blob_store(&way, 0, &input);
+    connection_open(&way);
+    process_begin(&process, &way, &folder);
+    cr_assert_eq(weight_pieces_downloaded(&process, &way, 0), PIECES);
+    cr_assert_eq(dataset_read(&process, &rows), GM_OK);
+    const uint64_t now_s = BEGUN_S + DAY_S;
+    gm_data_sets_expire(sets, BEGUN_S);
+    cr_assert_eq(gm_data_sets_idle_list(sets, now_s - 2 * DAY_S, now_s, idle, 4), 0, "just read");
+    cr_assert_eq(gm_data_sets_idle_list(sets, now_s - 1, now_s, idle, 4), 1);
+    cr_assert(gm_hash_equal(idle, &rows));
+    cr_assert_eq(gm_data_sets_idle_list(sets, now_s - 1, now_s, idle, 4), 0, "just asked");
+    cr_assert_eq(dataset_read(&process, &rows), GM_OK);
+    gm_data_sets_idle_drop(sets, &rows);
+    gm_data_sets_idle_drop(sets, &base);
+    cr_assert(gm_data_sets_have(sets, &rows) && gm_data_sets_have(sets, &base));
+    gm_data_sets_expire(sets, now_s);
+    cr_assert_eq(gm_data_sets_idle_list(sets, now_s, now_s, idle, 4), 1);
+    gm_data_sets_idle_drop(sets, &rows);
+    cr_assert(!gm_blob_store_has(process.store, &rows, NULL));
     process_end(&process);
     connection_close(&way);
     gm_folder_free(&folder);

@@ -504,7 +504,8 @@ static void *reader_main(void *arg)
     for (int round = 0; round < 3 && reader->status == GM_OK; round++) {
         for (int i = 0; i < READ_SETS && reader->status == GM_OK; i++)
             reader->status = gm_data_sets_read(reader->sets, &reader->transfer, &reader->roots[i],
-                                               READ_BYTES - 1, &reader->bytes[i], 1, &reader->err);
+                                               GM_CACHED_DATASET, READ_BYTES - 1, &reader->bytes[i],
+                                               1, &reader->err);
     }
     return NULL;
 }

@@ -158,7 +158,6 @@ void gm_runner_health_check(void *ctx, struct gm_lane_job *job)
     char text[GM_WIRE_TEXT_MAX] = "";
     struct gm_error cache;
     uint64_t room_bytes;
-    (void)job;
     gm_runner_download_drop(runner);
     cache_check(runner, &room_bytes, &cache);
     /* Store at least 1, since 0 means "unknown". */
@@ -175,6 +174,8 @@ void gm_runner_health_check(void *ctx, struct gm_lane_job *job)
     if (!clock_known && health->clock[0] != '\0')
         gm_log(runner->config.log, GM_LOG_WARN, "%s", health->clock);
     trouble_report(runner, text, now_ms);
+    if (job != NULL) /* The check at the worker's start must not wait for the broker. */
+        gm_runner_data_tidy(runner, false);
 }
 
 void gm_runner_farewell(const struct gm_runner_config *config, const char *why)

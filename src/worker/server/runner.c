@@ -266,6 +266,7 @@ enum gm_status gm_runner_run(struct gm_runner *runner, struct gm_error *err)
         gm_runner_look_note(runner);
     }
     unsettled_keep(runner);
+    gm_runner_data_tidy(runner, true);
     if (runner->left_count == runner->config.slot_count)
         return gm_error_set(err, runner->left.status, "%s", runner->left.text);
     return GM_OK;
@@ -317,6 +318,7 @@ static enum gm_status parts_make(struct gm_runner *runner, struct gm_error *err)
         return gm_error_set(err, GM_NO_MEMORY, "worker: not enough memory");
     GM_TRY(gm_data_sets_init(&runner->data, config->store, err));
     runner->data_ready = true;
+    gm_runner_data_load(runner);
     gm_keep_begin(runner);
     unsettled_load(runner);
     gm_runner_bases_init(runner);

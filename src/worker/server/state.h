@@ -257,6 +257,11 @@ void gm_slot_base_note(struct gm_slot *slot); /* the lease has computed with it 
 /* From any thread: removes an interrupted download that no lease has gone on with for a while. */
 void gm_runner_download_drop(struct gm_runner *runner);
 
+/* Buyers' data in the cache (retention.c). Any thread may tidy it up. A worker that `leaves` also
+   asks about what it has just read, and hardly waits for the broker. */
+void gm_runner_data_load(struct gm_runner *runner);
+void gm_runner_data_tidy(struct gm_runner *runner, bool leaves);
+
 /* Admission (admit.c). The work lane's: GM_REFUSED, and hand->declined, unless all that the lease
    would transfer fits the cap on traffic. Then its base is fetched from the Hub, if it may be. The
    segment's job has been loaded. */
