@@ -182,7 +182,7 @@ enum gm_status gm_worker_pages_open(struct gm_worker_pages *pages, const struct 
     pages->owner = owner;
     GM_TRY(gm_http_token_read(args, pages->token, err));
     const struct gm_http_config config = {.address = gm_args_value(args, "--http"),
-                                          .token = pages->token[0] != '\0' ? pages->token : NULL,
+                                          .token = pages->token,
                                           .serve = serve,
                                           .ctx = pages};
     return config.address != NULL ? gm_http_open(&config, &pages->http, err) : GM_OK;

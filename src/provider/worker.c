@@ -225,7 +225,12 @@ static enum gm_status worker_subsystems_open(gradmill_worker *worker, struct gm_
     GM_TRY(config_make(worker, err));
     GM_TRY(folders_open(worker, err));
     GM_TRY(owner_controls_open(worker, err));
-    const char *page = worker->pages.http != NULL ? gm_http_url(worker->pages.http) : "";
+    char page[2 * GM_HTTP_TOKEN_SIZE] = "";
+    if (worker->pages.http != NULL)
+        gm_text_append(page, sizeof page, "%s", gm_http_url(worker->pages.http));
+    /* A token that the user has chosen may guard other things too, so it stays out of logs. */
+    if (worker->pages.http != NULL && !gm_args_has(&worker->args, "--http-token"))
+        gm_text_append(page, sizeof page, "?token=%s", worker->pages.token);
     return gm_call_result(call,
                           json_pack("{s:s, s:s}", "key",
                                     gm_key_public_hex(hex, &worker->keys.key.public_key), "page",

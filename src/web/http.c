@@ -36,6 +36,8 @@ struct gm_http {
     struct gm_http_config config;
     char token[TOKEN_MAX + 1];
     char url[URL_SIZE];
+    /* A browser shares cookies among a host's ports, so the name has the port. */
+    char cookie_name[sizeof "gradmill-65535"];
     char cookie[TOKEN_MAX + 64];
     void *daemon;
 #define GM_MHD(result, name, parameters) result(*name) parameters;
@@ -98,11 +100,14 @@ static enum gm_status listen_address_parse(const char *text, struct place *out,
     return gm_error_set(err, GM_USAGE, "\"%s\": \"%s\" is not a numeric IP address", text, host);
 }
 
-static void url_make(struct gm_http *http, uint16_t port)
+static void names_make(struct gm_http *http, uint16_t port)
 {
     const char *text = http->config.address;
     (void)snprintf(http->url, sizeof http->url, "http://%.*s:%u/", (int)(strrchr(text, ':') - text),
                    text, (unsigned)port);
+    (void)snprintf(http->cookie_name, sizeof http->cookie_name, "gradmill-%u", (unsigned)port);
+    (void)snprintf(http->cookie, sizeof http->cookie, "%s=%s; Path=/; HttpOnly; SameSite=Strict",
+                   http->cookie_name, http->token);
 }
 
 /* ---- requests ---- */
@@ -124,7 +129,7 @@ static bool request_has_token(const struct gm_http *http, void *connection)
     static const char bearer[] = "Bearer ";
     const char *said = http->MHD_lookup_connection_value(connection, KIND_ARGUMENT, "token");
     if (said == NULL)
-        said = http->MHD_lookup_connection_value(connection, KIND_COOKIE, "gradmill");
+        said = http->MHD_lookup_connection_value(connection, KIND_COOKIE, http->cookie_name);
     if (said == NULL) {
         said = http->MHD_lookup_connection_value(connection, KIND_HEADER, "Authorization");
         if (said == NULL || strncmp(said, bearer, sizeof bearer - 1) != 0)
@@ -132,25 +137,6 @@ static bool request_has_token(const struct gm_http *http, void *connection)
         said += sizeof bearer - 1;
     }
     return token_equal(http->token, said, strlen(said));
-}
-
-/* Returns whether the Host header names the loopback interface. This stops DNS rebinding, where a
-   foreign site points its own name at this machine. */
-static bool host_is_local(const struct gm_http *http, void *connection)
-{
-    const char *said = http->MHD_lookup_connection_value(connection, KIND_HEADER, "Host");
-    char host[HOST_SIZE + 2] = "";
-    struct gm_ip ip;
-    if (said == NULL)
-        return true; /* A browser always sends a Host header. */
-    const char *port = strrchr(said, ':');
-    const size_t length =
-        port != NULL && strchr(port, ']') == NULL ? (size_t)(port - said) : strlen(said);
-    if (length >= sizeof host)
-        return false;
-    memcpy(host, said, length);
-    return strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
-           (gm_ip_parse(host, &ip) && ip.version == 4 && gm_ip_is_loopback(&ip));
 }
 
 const char *gm_http_argument(const struct gm_http_answer *answer, const char *name)
@@ -177,7 +163,8 @@ static void refuse(struct gm_http_answer *answer, unsigned code, const char *tex
 static bool is_public(const struct gm_http *http, const char *path)
 {
     const char *prefix = http->config.public_prefix;
-    return prefix != NULL && strncmp(path, prefix, strlen(prefix)) == 0;
+    return strcmp(path, "/healthz") == 0 ||
+           (prefix != NULL && strncmp(path, prefix, strlen(prefix)) == 0);
 }
 
 static void answer_make(const struct gm_http *http, void *connection, const char *path,
@@ -185,11 +172,10 @@ static void answer_make(const struct gm_http *http, void *connection, const char
 {
     if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
         refuse(answer, 405, "this server is read-only\n");
-    else if (http->token[0] != '\0' && !is_public(http, path) &&
-             !request_has_token(http, connection))
-        refuse(answer, 401, "a token is needed: http://.../?token=...\n");
-    else if (http->token[0] == '\0' && !host_is_local(http, connection))
-        refuse(answer, 403, "this page is served to localhost only\n");
+    else if (!is_public(http, path) && !request_has_token(http, connection))
+        refuse(answer, 401,
+               "a token is needed: http://.../?token=...; it is in page.token in the "
+               "folder of --dir, or in the file of --http-token\n");
     else
         http->config.serve(http->config.ctx, path, answer);
     if (answer->body.status != GM_OK) {
@@ -229,7 +215,7 @@ static int request_handle(void *ctx, void *connection, const char *url, const ch
     for (size_t i = 0; i < sizeof headers / sizeof *headers; i++)
         (void)http->MHD_add_response_header(response, headers[i].name, headers[i].value);
     /* The cookie contains the token, so only a client that has sent it gets the cookie. */
-    if (http->token[0] != '\0' && request_has_token(http, connection))
+    if (request_has_token(http, connection))
         (void)http->MHD_add_response_header(response, "Set-Cookie", http->cookie);
     const int queued = http->MHD_queue_response(connection, answer.code, response);
     http->MHD_destroy_response(response);
@@ -252,7 +238,7 @@ static enum gm_status daemon_start(struct gm_http *http, struct gm_error *err)
     const enum gm_status status = gm_socket_listen(&place.ip, place.port, BACKLOG, &listener, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "%s: cannot serve pages there", http->config.address);
-    url_make(http, gm_socket_port(listener));
+    names_make(http, gm_socket_port(listener));
     http->daemon = http->MHD_start_daemon(
         USE_AUTO_INTERNAL_THREAD, 0, NULL, NULL, request_handle, http, OPTION_LISTEN_SOCKET,
         listener, OPTION_CONNECTION_MEMORY_LIMIT, (size_t)REQUEST_BYTES, OPTION_CONNECTION_LIMIT,
@@ -272,12 +258,10 @@ enum gm_status gm_http_open(const struct gm_http_config *config, struct gm_http 
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     http->config = *config;
     enum gm_status status = GM_OK;
-    if (config->token != NULL && (config->token[0] == '\0' || strlen(config->token) > TOKEN_MAX))
+    if (config->token[0] == '\0' || strlen(config->token) > TOKEN_MAX)
         status = gm_error_set(err, GM_USAGE, "a token has 1 to %d bytes", TOKEN_MAX);
-    else if (config->token != NULL)
+    else
         memcpy(http->token, config->token, strlen(config->token) + 1);
-    (void)snprintf(http->cookie, sizeof http->cookie,
-                   "gradmill=%s; Path=/; HttpOnly; SameSite=Strict", http->token);
     if (status == GM_OK)
         status = daemon_start(http, err);
     if (status != GM_OK) {

@@ -1,6 +1,6 @@
 /* A small read-only HTTP server for the status page and metrics, through libmicrohttpd, which is
-   loaded at run time. Remote clients need a token, and cross-site requests to the loopback are
-   refused. */
+   loaded at run time. Every path but /healthz needs a token, since other users share the loopback.
+ */
 #ifndef GM_WEB_HTTP_H
 #define GM_WEB_HTTP_H
 
@@ -29,10 +29,8 @@ bool gm_http_wants_html(const struct gm_http_answer *answer);
 typedef void gm_http_serve(void *ctx, const char *path, struct gm_http_answer *out);
 
 struct gm_http_config {
-    const char *address; /* where to listen, such as "127.0.0.1:7780" or "[::1]:0" */
-    /* The access token, made of letters, digits, - and _. If it is NULL, only a loopback address
-       may be served. */
-    const char *token;
+    const char *address;       /* where to listen, such as "127.0.0.1:7780" or "[::1]:0" */
+    const char *token;         /* The access token is made of letters, digits, - and _. */
     const char *public_prefix; /* Paths with this prefix need no token. It may be NULL. */
     gm_http_serve *serve;
     void *ctx;
@@ -41,7 +39,7 @@ struct gm_http_config {
 /* Returns whether libmicrohttpd can be loaded. */
 bool gm_http_possible(void);
 /* Starts the server. Returns GM_UNAVAILABLE, naming the package to install, if libmicrohttpd is
-   missing, and GM_USAGE if other machines could reach the address but there is no token. */
+   missing, and GM_USAGE if other machines could reach the address but the token is short. */
 enum gm_status gm_http_open(const struct gm_http_config *config, struct gm_http **out,
                             struct gm_error *err) GM_MUST_USE;
 /* Returns the server's URL with the port that was bound, such as "http://127.0.0.1:7780/". */

@@ -185,6 +185,8 @@ if(TEST e2e_readme) # trains a published model twice
   set_tests_properties(e2e_readme PROPERTIES TIMEOUT 7200)
 endif()
 e2e_story(cache LABELS ci_once)
+e2e_story(retention LABELS ci_once tsan)
+e2e_story(secrets LABELS ci_once)
 e2e_story(other_node LABELS ci_once)
 e2e_story(policy LABELS ci_once)
 e2e_story(owner LABELS all tsan)

@@ -34,7 +34,7 @@ publish() {
 }
 
 moved() { # in|out: bytes of blobs at the broker
-    curl -s "$(text_field page <"$dir/broker.log")metrics" | sed -n "s/^gradmill_blob_bytes_total{way=\"$1\"} //p"
+    page_get broker "$(text_field page <"$dir/broker.log")metrics" | sed -n "s/^gradmill_blob_bytes_total{way=\"$1\"} //p"
 }
 
 # run REPOSITORY QUANTIZE SAID [OPTIONS]: runs a LoRA job on this base, for which `submit` must

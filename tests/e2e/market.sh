@@ -195,6 +195,13 @@ broker_ready() {
     return 1
 }
 
+# page_get NAME CURL-ARGUMENT...: asks the page of the broker or a worker, with its token.
+page_get() {
+    page_token=$(cat "$dir/$1/page.token")
+    shift
+    curl -s -H "Authorization: Bearer $page_token" "$@"
+}
+
 # worker_start NAME [OPTIONS]: with a key and a folder of that name.
 worker_start() {
     worker=$1

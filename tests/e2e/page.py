@@ -120,7 +120,8 @@ def main() -> None:
         browser.until("document.querySelectorAll('#earnings .series rect').length", 24)
         browser.until("document.querySelectorAll('#traffic .series').length", 2)
         assert browser.value("document.documentElement.scrollWidth") == 390
-        assert all(request.startswith((url, worker_url)) for request in browser.requests())
+        origins = tuple(link.partition("?")[0] for link in (url, worker_url))
+        assert all(request.startswith(origins) for request in browser.requests())
         report_check(browser, f"file://{report}")
         assert browser.problems() == [], browser.problems()
     finally:

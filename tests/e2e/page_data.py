@@ -1,4 +1,4 @@
-"""Checks the JSON and the metrics of test_page_data.sh's broker: page_data.py URL JOB WORKER."""
+"""Checks the JSON and the metrics of test_page_data.sh's broker: page_data.py URL TOKEN JOB WORKER."""
 
 import json
 import sys
@@ -6,7 +6,7 @@ import urllib.error
 import urllib.request
 from typing import Any
 
-URL, JOB, WORKER = sys.argv[1:]
+URL, TOKEN, JOB, WORKER = sys.argv[1:]
 RELEASED = {
     "": "unix_ms paused price currency ledger jobs_known jobs workers alarms log",
     "jobs": "id name state profile text step steps loss loss_validation tokens_per_s seconds_left "
@@ -18,8 +18,9 @@ RELEASED = {
 
 def get(path: str) -> Any:
     """Returns the JSON or text at this path, or the HTTP status code of an error."""
+    request = urllib.request.Request(URL + path, headers={"Authorization": f"Bearer {TOKEN}"})
     try:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(URL + path) as answer:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as answer:
             text = answer.read().decode()
             return json.loads(text) if "json" in answer.headers["Content-Type"] else text
     except urllib.error.HTTPError as error:

@@ -31,7 +31,7 @@ say "ok: an adapter goes on where it was stopped"
 # Prints how many bytes of tensors and data the broker has sent.
 given() {
     url=$(sed -n 's/.*"page":"\([^"]*\)".*/\1/p' "$dir/broker.log" | tail -n 1)
-    curl -s "${url}metrics" | sed -n 's/^gradmill_blob_bytes_total{way="out"} //p'
+    page_get broker "${url}metrics" | sed -n 's/^gradmill_blob_bytes_total{way="out"} //p'
 }
 
 broker_start --http 127.0.0.1:0

@@ -9,7 +9,7 @@ market_open "$1"
 trap 'result=$?; bucket_stop; (exit $result); market_close' EXIT
 bucket_start "$dir"
 
-line_bytes() { curl -s "${page}metrics" | sed -n 's/^gradmill_blob_bytes_total{way="out"} //p'; }
+line_bytes() { page_get broker "${page}metrics" | sed -n 's/^gradmill_blob_bytes_total{way="out"} //p'; }
 
 # fetched NAME: fetches and checks the weights, and sets $went to the bytes that the broker itself
 # sent.

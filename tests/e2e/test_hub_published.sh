@@ -15,7 +15,7 @@ mkdir "$dir/empty"
 HF_HOME=$dir/empty worker_start house --hub "$hub"
 
 moved() {
-    curl -s "$(text_field page <"$dir/broker.log")metrics" | awk '/^gradmill_blob_bytes_total/ { sum += $2 } END { print sum + 0 }'
+    page_get broker "$(text_field page <"$dir/broker.log")metrics" | awk '/^gradmill_blob_bytes_total/ { sum += $2 } END { print sum + 0 }'
 }
 
 for quantize in '' nf4; do

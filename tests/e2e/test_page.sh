@@ -24,7 +24,8 @@ for number in $(seq 27); do
     ask submit "$dir/named.json" >/dev/null 2>&1 || fail "job $number was not submitted"
 done
 
-python3 -B "$(dirname "$0")/page.py" "$dir/chromium" "$(text_field page <"$dir/broker.log")" \
+python3 -B "$(dirname "$0")/page.py" "$dir/chromium" \
+    "$(text_field page <"$dir/broker.log")?token=$(text_field token <"$dir/broker.log")" \
     "$(sed -n 's/.*status page at //p' "$dir/a.log")" "$job" "$dir/fetched/job.html" ||
     fail "the page is not as it should be"
 say "ok: the pages work in a browser"

@@ -22,7 +22,8 @@ job=$(ask submit "$dir/first.json" --budget 1 --json | text_field job)
 [ -n "$job" ] || fail "no job was submitted"
 job_wait
 ask submit "$dir/waiting.json" >/dev/null 2>&1 || fail "the job without a budget was not submitted"
-python3 "$(dirname "$0")/page_data.py" "$(text_field page <"$dir/broker.log")" "$job" "$(key_hex a)" ||
+python3 "$(dirname "$0")/page_data.py" "$(text_field page <"$dir/broker.log")" \
+    "$(text_field token <"$dir/broker.log")" "$job" "$(key_hex a)" ||
     fail "the JSON or the metrics are wrong"
 
 # After a restart, the device's offer must be the same as soon as it is listed again.

@@ -37,7 +37,7 @@ until_true grep -q "warning: .*$why" "$dir/late.log"
 ask status "$job" --json | text_field setback | grep -q "$why" || fail "the record has no reason"
 ask status "$job" | grep -q "$why" || fail "status says: $(ask status "$job")"
 ask explain "$job" | grep -q "$why" || fail "explain says: $(ask explain "$job")"
-curl -s "${page}v1/jobs" | grep -q "\"setback\":\"it went back from step [0-9]*, $why" || fail "the page has: $(curl -s "${page}v1/jobs")"
+page_get broker "${page}v1/jobs" | grep -q "\"setback\":\"it went back from step [0-9]*, $why" || fail "the page has: $(page_get broker "${page}v1/jobs")"
 say "ok: $(grep 'went back' "$dir/watch.log")"
 
 worker_start b

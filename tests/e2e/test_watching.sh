@@ -15,8 +15,10 @@ page_url() { sed -n 's/.*"page":"\([^"]*\)".*/\1/p' "$dir/broker.log" | tail -n 
 # Saves the status page's DOM in page.html, after the browser has loaded the page's data.
 page_read() { # WIDTH
     chromium --headless=new --no-sandbox --disable-gpu --window-size="$1",900 --virtual-time-budget=3000 \
-        --user-data-dir="$dir/chromium" --dump-dom "$url" 2>/dev/null >"$dir/page.html"
+        --user-data-dir="$dir/chromium" --dump-dom "$url?token=$(cat "$dir/broker/page.token")" 2>/dev/null >"$dir/page.html"
 }
+
+has() { page_get "$1" "$2" | grep -q -e "$3"; } # NAME URL PATTERN
 
 rows() { grep -o '<tr data-key' "$dir/page.html" | wc -l; }
 
@@ -34,20 +36,20 @@ for _ in 1 2 3; do
     ask submit "$dir/plain.json" >/dev/null || fail "no job was submitted"
 done
 worker_start house
-until_true sh -c "curl -s '$url'metrics | grep -q '^gradmill_house_workers 1'"
+until_true has broker "${url}metrics" '^gradmill_house_workers 1'
 page_read 390
 page_has '&lt;img src=x onerror=alert(1)&gt;&amp;'
 page_has '1 device'
 grep -q '<img src="x"' "$dir/page.html" && fail "a text became markup"
 [ "$(rows)" = 3 ] || fail "three jobs are $(rows) rows"
-curl -s "${url}v1/overview" | python3 -c 'import json, sys; assert len(json.load(sys.stdin)["jobs"]) == 3' ||
+page_get broker "${url}v1/overview" | python3 -c 'import json, sys; assert len(json.load(sys.stdin)["jobs"]) == 3' ||
     fail "the overview does not hold three jobs"
 
-# Requests with a foreign Host header and requests that write are refused, and unknown paths give
+# Requests with a wrong token and requests that write are refused, and unknown paths give
 # 404.
-refused() { [ "$(curl -s --path-as-is -o "$dir/refused.txt" -w '%{http_code}' "$@")" = "$code" ]; }
-code=403
-refused -H 'Host: elsewhere.example' "$url" || fail "a page of somebody else's was served"
+refused() { [ "$(page_get broker --path-as-is -o "$dir/refused.txt" -w '%{http_code}' "$@")" = "$code" ]; }
+code=401
+refused "$url?token=wrong" || fail "a page was served for a wrong token"
 code=404
 refused "${url}log/../log.key" || fail "the log's key was served"
 refused "${url}v1/explain/00" || fail "something is explained that is not there"
@@ -55,10 +57,10 @@ code=405
 refused -X POST "$url" || fail "something was written"
 
 # Prometheus must accept the metrics, and every query of the dashboard must return data.
-curl -s "${url}metrics" | promtool check metrics || fail "promtool finds fault with the figures"
+page_get broker "${url}metrics" | promtool check metrics || fail "promtool finds fault with the figures"
 promtool test rules "$monitoring/rules_test.yml" >"$dir/rules.log" || fail "rules: $(cat "$dir/rules.log")"
 served=${url#http://}
-sed "s/127.0.0.1:7780/${served%/}/; s/15s/1s/g; /^alerting/d; s|rules.yml|$monitoring/rules.yml|" \
+sed "s/127.0.0.1:7780/${served%/}/; s/15s/1s/g; /^alerting/d; s|/srv/market/|$dir/|; s|rules.yml|$monitoring/rules.yml|" \
     "$monitoring/prometheus.yml" >"$dir/prometheus.yml"
 scraper=127.0.0.1:$((port + 3))
 prometheus --config.file="$dir/prometheus.yml" --storage.tsdb.path="$dir/prometheus" \
@@ -79,9 +81,9 @@ done <"$dir/queries.txt"
 worker_start a --http 127.0.0.1:$((port + 4))
 mine=http://127.0.0.1:$((port + 4))/
 until_true curl -sf "${mine}healthz" >/dev/null
-curl -s "${mine}metrics" | promtool check metrics || fail "promtool finds fault with the worker's figures"
-until_true sh -c "curl -s '$mine' | grep -q 'slot 0 '"
-until_true sh -c "curl -s '${url}v1/overview' | grep -q '\"house\":false'"
+page_get a "${mine}metrics" | promtool check metrics || fail "promtool finds fault with the worker's figures"
+until_true has a "$mine" 'slot 0 '
+until_true has broker "${url}v1/overview" '"house":false'
 
 for _ in $(seq 197); do
     ask submit "$dir/plain.json" >/dev/null || fail "no job was submitted"

@@ -11,8 +11,8 @@ print(eval(f"({sys.argv[1]})", {"D": decimal.Decimal, **json.load(sys.stdin)}))'
 holds() { [ "$(value "$@")" = True ]; }
 check() { holds "$@" || fail "not so: $2: $(cat "$dir/top.json")"; }
 shows() { COLUMNS=400 "$gradmill" top --dir "$dir/$1" | grep -q -e "$2"; }
-serves() { # PATH PATTERN: of the worker whose --http is $page
+serves() { # PATH PATTERN: of the worker a, whose --http is $page
     python3 -c 'import sys, urllib.request as u
-print(u.build_opener(u.ProxyHandler({})).open(sys.argv[1]).read().decode())' "http://$page$1" >"$dir/page.txt" &&
+print(u.build_opener(u.ProxyHandler({})).open(sys.argv[1]).read().decode())' "http://$page$1?token=$(cat "$dir/a/page.token")" >"$dir/page.txt" &&
         grep -q -e "$2" "$dir/page.txt"
 }

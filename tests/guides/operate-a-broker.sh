@@ -13,7 +13,7 @@ sed -i 's/"steps": 200/"steps": 8/; s/"warmup": 20/"warmup": 2/; s/"seq": 128/"s
     "$dir/examples/bytes-gpt/job.json"
 
 # Prints the status page's URL from the broker's log, since the system picks its port.
-page_url() { sed -n 's,^status page at \(.*\)/$,\1,p' broker.log; }
+page_url() { sed -n 's,^status page at \(.*\)/?token=.*,\1,p' broker.log; }
 # shellcheck disable=SC2016 # the guide's shell expands it
 servers_follow docs/guides/operate-a-broker.md 's,http://127.0.0.1:7780,$(page_url),; s/:7780/:0/'
 

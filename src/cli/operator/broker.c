@@ -200,14 +200,21 @@ static enum gm_status ready_print(const struct broker *broker, struct gm_error *
     GM_TRY(gm_address_with_port(gm_args_value(broker->args, "--listen"), port, address, err));
     const char *key = gm_key_public_hex(hex, &broker->key.public_key);
     const char *url = gm_broker_runner_url(broker->runner);
-    if (gm_args_has(broker->args, "--json"))
-        (void)printf("{\"event\":\"ready\",\"address\":\"%s\",\"port\":%u,\"key\":\"%s\"%s%s%s}\n",
-                     address, port, key, url == NULL ? "" : ",\"page\":\"", url == NULL ? "" : url,
-                     url == NULL ? "" : "\"");
-    else
+    /* A token that the user has chosen may guard other things too, so it stays out of logs. */
+    const bool is_own = !gm_args_has(broker->args, "--http-token");
+    if (gm_args_has(broker->args, "--json")) {
+        (void)printf("{\"event\":\"ready\",\"address\":\"%s\",\"port\":%u,\"key\":\"%s\"", address,
+                     port, key);
+        if (url != NULL)
+            (void)printf(",\"page\":\"%s\"", url);
+        if (url != NULL && is_own)
+            (void)printf(",\"token\":\"%s\"", broker->token);
+        (void)printf("}\n");
+    } else {
         (void)printf("broker %s at %s\n", key, address);
-    if (url != NULL && !gm_args_has(broker->args, "--json"))
-        (void)printf("status page at %s%s\n", url, broker->token[0] != '\0' ? "?token=..." : "");
+        if (url != NULL)
+            (void)printf("status page at %s?token=%s\n", url, is_own ? broker->token : "...");
+    }
     (void)fflush(stdout);
     return GM_OK;
 }
@@ -288,7 +295,7 @@ static enum gm_status broker_do(struct broker *broker, struct gm_error *err)
     GM_TRY(house_read(broker, err));
     GM_TRY(gm_http_token_read(broker->args, broker->token, err));
     config.public_log = gm_args_has(broker->args, "--public-log");
-    config.http_token = broker->token[0] != '\0' ? broker->token : NULL;
+    config.http_token = broker->token;
     GM_TRY(rules_make(broker, &config.rules, err));
     GM_TRY(partitions_read(broker->args, &config, err));
     const struct gm_stop_calls calls = {.heard = stop_heard, .pause = outage_heard, .ctx = broker};
