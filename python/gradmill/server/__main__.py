@@ -8,9 +8,11 @@ import sys
 import gradmill
 
 from ._options import StartError, parse
+from ._secrets import invitations_hide
 
 
 def main() -> None:
+    invitations_hide()
     options = parse()
     if sys.hexversion < 0x030A0000:
         sys.exit("gradmill-server: it needs Python 3.10 or later")

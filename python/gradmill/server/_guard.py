@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import hashlib
 import hmac
-import re
 
 from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from ._errors import ApiError
-from ._options import Options, is_loopback
+from ._options import Options
 
 _JSON_MAX_BYTES = 4 << 20
 _FORM_OVERHEAD_BYTES = 16 << 10
@@ -24,26 +23,18 @@ def _digest(text: str) -> bytes:
     return hashlib.sha256(text.encode()).digest()
 
 
-def _access_error(headers: Headers, token: str | None) -> ApiError | None:
-    if token is not None:
-        scheme, _, key = headers.get("authorization", "").partition(" ")
-        # Comparing digests takes constant time, and so does not reveal even the token's length.
-        if hmac.compare_digest(_digest(key), _digest(token)) and scheme.lower() == "bearer":
-            return None
-        return ApiError(401, "invalid_api_key", "The API key is not this server's token.")
-    # Without a token, check Host and Origin: any web page can send requests to the loopback, or
-    # point its own DNS name at it.
-    host = headers.get("host", "")
-    if not is_loopback(re.sub(r":[0-9]+$", "", host).strip("[]").lower()):
-        return ApiError(403, "foreign_host", "Without a token, the host must be the loopback.")
-    if headers.get("origin", f"http://{host}") != f"http://{host}":
-        return ApiError(403, "foreign_origin", "Without a token, web pages are refused.")
-    return None
+def _access_error(headers: Headers, token: str) -> ApiError | None:
+    scheme, _, key = headers.get("authorization", "").partition(" ")
+    # Comparing digests takes constant time, and so does not reveal even the token's length.
+    if hmac.compare_digest(_digest(key), _digest(token)) and scheme.lower() == "bearer":
+        return None
+    return ApiError(401, "invalid_api_key", "The API key is not this server's token.")
 
 
 class Guard:
-    def __init__(self, app: ASGIApp, options: Options) -> None:
+    def __init__(self, app: ASGIApp, options: Options, token: str) -> None:
         self._app = app
+        self._token = token
         self._options = options
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -62,7 +53,7 @@ class Guard:
                 raise too_large(limit)
             return message
 
-        refusal = _access_error(headers, self._options.token)
+        refusal = _access_error(headers, self._token)
         if refusal is None and int(headers.get("content-length", 0)) > left:
             refusal = too_large(limit)
         await (refusal.response() if refusal else self._app)(scope, receive_within_limit, send)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import dataclasses
-import ipaddress
 import os
 import re
 from decimal import Decimal
@@ -13,6 +12,7 @@ from typing import Any
 
 from .._job import LATEST_VERSION
 
+TOKEN_FORM = re.compile(r"[!-~]{16,}")
 _HUB_NAME = re.compile(r"\w[\w.-]*/\w[\w.-]*(@[\w./-]+)?")
 
 
@@ -27,7 +27,7 @@ class Options:
     models: dict[str, str]
     host: str
     port: int
-    token: str | None
+    token: str | None  # None takes the one that is kept in the folder.
     max_upload_bytes: int
     broker: str | None  # None trains locally, and "" uses the broker that `gradmill join` saved.
     key: str | None
@@ -36,13 +36,6 @@ class Options:
     adapter: str  # how chat loads an adapter: "auto", "merged" or "unmerged"
     # The job file version for jobs that start from a base model and do not request one.
     job_version: int
-
-
-def is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
 
 
 def _model_option_parse(word: str) -> tuple[str, str]:
@@ -79,9 +72,14 @@ def _parser() -> argparse.ArgumentParser:
         metavar="[NAME=]MODEL",
         help="a base model that clients may use: ORG/NAME on the Hub or a folder; repeat for more",
     )
-    add("--host", default="127.0.0.1", help="the address; all but the loopback need a token")
+    add("--host", default="127.0.0.1", help="the address; default %(default)s")
     add("--port", type=int, default=8000, help="default 8000; 0 takes a free one")
-    add("--token-file", type=Path, metavar="FILE", help="the API key, or $GRADMILL_SERVER_TOKEN")
+    add(
+        "--token-file",
+        type=Path,
+        metavar="FILE",
+        help="the API key, or $GRADMILL_SERVER_TOKEN; default: one that is made and kept in --dir",
+    )
     add("--max-upload", type=int, default=2048, metavar="MIB", help="for one file; default 2048")
     add(
         "--job-version",
@@ -124,10 +122,8 @@ def parse() -> Options:
             token = given.token_file.read_text(encoding="utf-8-sig").strip()
         except (OSError, ValueError) as failure:
             parser.error(f"--token-file: {failure}")
-    if token is not None and not re.fullmatch(r"[!-~]{16,}", token):
+    if token is not None and not TOKEN_FORM.fullmatch(token):
         parser.error("the token needs at least 16 ASCII characters, without spaces")
-    if token is None and not is_loopback(given.host):
-        parser.error(f"listening on {given.host} needs --token-file or $GRADMILL_SERVER_TOKEN")
     if given.broker is not None and given.max_budget is None:
         parser.error("--broker needs --max-budget, the most that one job may spend")
     if given.broker is None and (given.key or given.max_budget is not None):

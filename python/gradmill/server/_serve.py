@@ -20,6 +20,7 @@ from ._guard import Guard
 from ._jobs import Jobs
 from ._options import Options
 from ._routes import file_routes, job_routes, model_routes
+from ._secrets import token_ensure
 from ._store import Store
 from ._terms import unsupported
 from ._trainers import Local, Market
@@ -72,11 +73,12 @@ def _app(store: Store, options: Options) -> FastAPI:
 
 def serve(options: Options) -> None:
     store = Store(options.folder)
+    token = options.token or token_ensure(store.folder)
     # Keep temporary files in our own folder, which is cleaned at startup. Uploads and base models
     # are large, and a crash would leave them behind.
     tempfile.tempdir = os.environ["TMPDIR"] = str(store.folder / "tmp")
     config = uvicorn.Config(
-        Guard(_app(store, options), options),
+        Guard(_app(store, options), options, token),
         log_level="warning",
         ws="none",
         proxy_headers=False,
@@ -88,4 +90,6 @@ def serve(options: Options) -> None:
         listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         host = f"[{options.host}]" if is_v6 else options.host
         print(f"OPENAI_BASE_URL=http://{host}:{listener.getsockname()[1]}/v1", flush=True)
+        if options.token is None:
+            print(f"OPENAI_API_KEY={token}", flush=True)
         uvicorn.Server(config).run([listener])

@@ -58,8 +58,9 @@ class Server:
         self.process = subprocess.Popen(self.words, stdout=subprocess.PIPE, env=environment)
         self.url = self.process.stdout.readline().decode().strip().removeprefix("OPENAI_BASE_URL=")
         assert self.url
+        self.key = self.token or self.process.stdout.readline().decode().strip().partition("=")[2]
         self.client = openai.OpenAI(
-            base_url=self.url, api_key=self.token or "any", _strict_response_validation=True
+            base_url=self.url, api_key=self.key, _strict_response_validation=True
         )
         self.jobs = self.client.fine_tuning.jobs
 

@@ -22,7 +22,7 @@ def test_a_framework_fine_tunes_and_asks_the_result(client, tmp_path):
     with Server(tmp_path / "server", "--model", model) as server:
         environment = os.environ | {
             "OPENAI_BASE_URL": server.url,
-            "OPENAI_API_KEY": "any",
+            "OPENAI_API_KEY": server.key,
             # Without this, LiteLLM would download a price list.
             "LITELLM_LOCAL_MODEL_COST_MAP": "True",
             "DSPY_CACHEDIR": str(tmp_path / "cache"),

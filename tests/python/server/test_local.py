@@ -53,6 +53,7 @@ def test_files(server):
 def test_an_upload_without_a_length_is_refused_before_its_end(server):
     connection = connect(server)
     connection.putrequest("POST", "/v1/files")
+    connection.putheader("Authorization", f"Bearer {server.key}")
     connection.putheader("Content-Type", "multipart/form-data; boundary=b")
     connection.putheader("Transfer-Encoding", "chunked")
     connection.endheaders()
@@ -162,10 +163,25 @@ def test_a_request_cannot_name_a_path(server, base):
         )
 
 
-def test_web_pages_are_refused(server):
-    for header in ({"Host": "page.example"}, {"Origin": "http://page.example"}, {"Origin": "null"}):
-        with refused(403):
-            server.client.models.list(extra_headers=header)
+def test_other_users_of_the_machine_get_nothing(tmp_path):
+    for name in ("files", "jobs"):  # An earlier release has left these open.
+        (tmp_path / name).mkdir()
+        (tmp_path / name).chmod(0o755)
+    (tmp_path / "server.sqlite").touch()
+    with Server(tmp_path, "--model", f"a invitation c0ffee={tmp_path}") as server:
+        first, file = server.key, server.upload()
+        with refused(401):
+            server.client.with_options(api_key="any").files.list()
+        assert "a invitation c0ffee" in [model.id for model in server.client.models.list()]
+        with open(f"/proc/{server.process.pid}/cmdline", "rb") as arguments:
+            shown = arguments.read()
+        assert b"c0ffee" not in shown and b"--max-upload" in shown
+        server.kill()
+        server.start()
+        assert server.key == first == (tmp_path / "server.token").read_text()
+        assert server.client.files.retrieve(file).id == file
+    for name in ("files", "jobs", "tmp", "server.token"):
+        assert (tmp_path / name).stat().st_mode & 0o077 == 0, name
 
 
 def test_jobs_take_turns_and_can_be_cancelled(server):
@@ -214,7 +230,7 @@ def test_an_idempotency_key_makes_one_job(server):
 
 
 def test_it_refuses_to_start(server):
-    for words, text in ([], "another server"), (["--host", "0.0.0.0"], "needs --token-file"):
+    for words, text in ([], "another server"), (["--token-file", "/dev/null"], "at least 16"):
         ended = subprocess.run(
             [*server.words, *words], capture_output=True, timeout=60, check=False
         )
