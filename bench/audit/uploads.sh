@@ -40,6 +40,6 @@ start broker broker --house house.key.pub --listen "tcp://127.0.0.1:$port" --htt
 start house worker "${market[@]}" --threads 1 --priority normal
 start worker worker "${market[@]}" --threads 1 --priority normal
 timeout 300 "$gradmill" submit job.json --wait --key buyer.key "${market[@]}" 2>&1 | tail -n 1
-curl -s "$http/metrics" | grep -E '^gradmill_(blob_bytes|upload_bytes|results)_total'
+curl -s "$http/metrics?token=$(cat broker/page.token)" | grep -E '^gradmill_(blob_bytes|upload_bytes|results)_total'
 ss -Htinp | grep -A 1 "pid=${pids[2]}," | grep -o 'bytes_sent:[0-9]*' |
     awk -F : '{ sum += $2 } END { print "the worker sent over TCP:", sum }'

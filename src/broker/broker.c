@@ -22,6 +22,7 @@
 #include "broker/flush.h"
 #include "broker/heartbeat.h"
 #include "broker/hello.h"
+#include "broker/jobs/access.h"
 #include "broker/jobs/ban.h"
 #include "broker/jobs/checkpoints.h"
 #include "broker/jobs/job_open.h"
@@ -222,6 +223,8 @@ static enum gm_status worker_request(struct gm_broker *broker, const struct gm_m
     case GM_MESSAGE_PRESENCE:
         gm_broker_machine_note(broker, peer, &message->presence);
         return gm_broker_ok(broker);
+    case GM_MESSAGE_UNNEEDED_ASK:
+        return gm_broker_unneeded_ask(broker, &message->unneeded_ask);
     case GM_MESSAGE_PROVE_ASK:
         return gm_broker_prove_ask(broker, &message->prove_ask);
     case GM_MESSAGE_HEARTBEAT:
@@ -401,7 +404,8 @@ static enum gm_status peer_note(struct gm_broker *broker, struct gm_broker_peer 
         peers_trim(broker);
     GM_TRY(gm_broker_peer_get(broker, &broker->event->peer, out));
     (*out)->alive_mono_ms = broker->event->now.mono_ms;
-    if (broker->event->message->type == GM_MESSAGE_PRESENCE)
+    if (broker->event->message->type == GM_MESSAGE_PRESENCE ||
+        broker->event->message->type == GM_MESSAGE_UNNEEDED_ASK)
         return GM_OK; /* no job may wait for a worker that is only alive */
     (*out)->heard_mono_ms = broker->event->now.mono_ms;
     (*out)->sent = false;

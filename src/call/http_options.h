@@ -11,10 +11,11 @@ enum { GM_HTTP_TOKEN_SIZE = 257 };
      "serve a status page and Prometheus metrics at this address, such as 127.0.0.1:7780", NULL},  \
     {                                                                                              \
         "--http-token", "FILE",                                                                    \
-            "a file with the access token that other machines need for those pages", NULL          \
+            "a file with the access token for those pages, in place of DIR/page.token", NULL       \
     }
 
-/* Reads the first line of the --http-token file, or gives "" if the option is absent. */
+/* Reads the first line of the --http-token file, or else of page.token in --dir, which is made if
+   it is missing. Gives "" if there is neither that option nor --http. */
 enum gm_status gm_http_token_read(const struct gm_args *args, char out[static GM_HTTP_TOKEN_SIZE],
                                   struct gm_error *err) GM_MUST_USE;
 

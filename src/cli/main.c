@@ -12,6 +12,7 @@
 #include "cli/buyer/broker_call.h"
 #include "cli/help.h"
 #include "cli/progress.h"
+#include "cli/secrets.h"
 #include "cli/verb.h"
 #include "message/protocol.h"
 
@@ -126,6 +127,7 @@ static int verb_run(const struct gm_verb *verb, int argc, char **argv)
 int main(int argc, char **argv)
 {
     struct gm_error err;
+    gm_secret_arguments_hide(argc, argv);
     if (gm_process_start(&err) != GM_OK) {
         (void)fprintf(stderr, "gradmill: %s\n", err.text);
         return gm_status_exit_code(err.status);

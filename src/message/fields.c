@@ -59,6 +59,10 @@ static const struct gm_field presence_fields[] = {
     U64(presence, machine), TEXT(presence, label),
     U64(presence, next_ms), EXACT(presence, slots, GM_SLOTS_MAX),
     TEXT(presence, why),    END};
+static const struct gm_field unneeded_ask_fields[] = {
+    LIST(unneeded_ask, roots, GM_ROOT_BYTES, (GM_UNNEEDED_MAX * GM_ROOT_BYTES)), END};
+static const struct gm_field unneeded_fields[] = {
+    LIST(unneeded, roots, GM_ROOT_BYTES, (GM_UNNEEDED_MAX * GM_ROOT_BYTES)), END};
 static const struct gm_field lease_ask_fields[] = {
     ID(lease_ask, request),
     U64(lease_ask, wait_ms),

@@ -69,6 +69,13 @@ struct gm_msg_presence {
     uint8_t slots[GM_SLOTS_MAX];
     struct gm_bytes why; /* This text says what keeps the machine's devices from computing. */
 };
+enum { GM_UNNEEDED_MAX = 256 };
+struct gm_msg_unneeded_ask {
+    struct gm_bytes roots; /* These datasets are in the worker's cache. */
+};
+struct gm_msg_unneeded {
+    struct gm_bytes roots; /* No job that the worker may compute needs these any more. */
+};
 struct gm_msg_lease_ask {
     uint8_t request[GM_ID_BYTES]; /* A repeated request with the same id gets the same lease. */
     uint64_t wait_ms;

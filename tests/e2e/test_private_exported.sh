@@ -17,7 +17,7 @@ refused() { # TEXT COMMAND...
 }
 card_of() { "$gradmill" data add "$1" "$2" --policy "$3" --dir "$4" --json | text_field card; }
 blob_bytes() { # in|out
-    curl -s "$(text_field page <broker.log)metrics" | sed -n "s/^gradmill_blob_bytes_total{way=\"$1\"} //p"
+    page_get broker "$(text_field page <broker.log)metrics" | sed -n "s/^gradmill_blob_bytes_total{way=\"$1\"} //p"
 }
 
 # A record is an id, and its class is the sign of the first number in that row of a frozen table.

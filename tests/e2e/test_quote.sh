@@ -15,7 +15,7 @@ costs_the_rest() { # BALANCE-BEFORE
 }
 
 job_write paid 6 2 0.2
-broker_start --price 1000000 --fee 1.5% --currency pearls --http 127.0.0.1:0 \
+broker_start --price 1000000 --fee 1.5% --currency pearls --http 127.0.0.1:0 --public-log \
     --credits-help "$(printf 'mail \033[2J us')"
 said ask terms
 says '^price  *1000000 pearls per TFLOPS-hour'

@@ -1,4 +1,5 @@
-/* Checks whether this user can still open a device file, such as a GPU's, after logging out. */
+/* Who may use a file: whether this user can still open a device file, such as a GPU's, after
+   logging out, and keeping other users out of a folder. */
 #ifndef GM_BASE_OS_ACCESS_H
 #define GM_BASE_OS_ACCESS_H
 
@@ -10,5 +11,7 @@ enum { GM_GROUP_NAME_SIZE = 64 };
    because the login manager grants those only to whoever sits at the machine. `group` gets the name
    of the group whose members may use the file, or is empty. */
 bool gm_access_survives_logout(const char *path, char group[static GM_GROUP_NAME_SIZE]);
+/* Takes a folder and all that it holds away from other users, if its file system has rights. */
+void gm_access_folder_close(const char *path);
 
 #endif

@@ -1,5 +1,7 @@
 #include "broker/jobs/access.h"
 
+#include <string.h>
+
 #include "broker/jobs/job.h"
 #include "broker/state/query.h"
 #include "broker/state/segment/doubt.h"
@@ -112,6 +114,49 @@ bool gm_broker_jobs_name(const struct gm_broker *broker, const struct gm_key_pub
         }
     }
     return search.found;
+}
+
+/* The roots that no job has claimed so far. */
+struct unneeded {
+    struct gm_hash *roots;
+    size_t count;
+};
+
+static void needed_remove(void *ctx, const struct gm_hash *root)
+{
+    struct unneeded *unneeded = ctx;
+    for (size_t i = unneeded->count; i-- > 0;) {
+        if (gm_hash_equal(&unneeded->roots[i], root))
+            unneeded->roots[i] = unneeded->roots[--unneeded->count];
+    }
+}
+
+/* A job runs until its disputes and rechecks are over. Jobs that exclude the worker do not count,
+   so the answer tells nothing about their data. A partition does not know the others' jobs, and a
+   job that is not loaded does not know its data, so both have the worker keep everything. */
+enum gm_status gm_broker_unneeded_ask(struct gm_broker *broker,
+                                      const struct gm_msg_unneeded_ask *ask)
+{
+    struct gm_message reply = {.type = GM_MESSAGE_UNNEEDED};
+    if (ask->roots.size_bytes == 0 || broker->config.partition_count > 1)
+        return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
+    struct unneeded unneeded = {gm_broker_out_room(broker->out, ask->roots.size_bytes),
+                                ask->roots.size_bytes / GM_ROOT_BYTES};
+    if (unneeded.roots == NULL)
+        return GM_NO_MEMORY;
+    memcpy(unneeded.roots, ask->roots.data, ask->roots.size_bytes);
+    for (size_t i = broker->job_count; unneeded.count > 0 && i-- > 0;) {
+        const struct gm_broker_job *job = broker->jobs[i];
+        if (job->state != GM_JOB_RUNNING ||
+            !gm_broker_job_admits(broker, job, &broker->event->peer))
+            continue;
+        if (!job->loaded)
+            unneeded.count = 0;
+        gm_broker_job_inputs(job, needed_remove, &unneeded);
+        job_feeds(job, needed_remove, &unneeded);
+    }
+    reply.unneeded.roots = (struct gm_bytes){unneeded.roots->bytes, unneeded.count * GM_ROOT_BYTES};
+    return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
 static void roots_visit(const struct gm_hash *roots, size_t count, gm_broker_visit visit, void *ctx)

@@ -8,6 +8,9 @@
 /* Whether one of this key's jobs refers to the blob, as a file, as data or as a checkpoint. */
 bool gm_broker_jobs_name(const struct gm_broker *broker, const struct gm_key_public *key,
                          const struct gm_hash *root);
+/* Answers a worker that asks which of its cached datasets it may delete. */
+enum gm_status gm_broker_unneeded_ask(struct gm_broker *broker,
+                                      const struct gm_msg_unneeded_ask *ask) GM_MUST_USE;
 void gm_broker_job_checkpoints(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx);
 /* Visits the blobs that the job was submitted with and still uses. If the job is not loaded, only
    its recipe is known. */

@@ -41,6 +41,7 @@ static const struct rule rules[] = {
     [GM_MESSAGE_RELEASE] = {.who = WORKER},
     [GM_MESSAGE_TROUBLE] = {.who = WORKER},
     [GM_MESSAGE_PRESENCE] = {.who = WORKER},
+    [GM_MESSAGE_UNNEEDED_ASK] = {.who = WORKER},
 
     [GM_MESSAGE_SUBMIT] = {.who = BUYER},
     [GM_MESSAGE_BASE_ASK] = {.who = BUYER},

@@ -268,6 +268,7 @@ static bool brings_none(const struct gm_broker_event *event)
 {
     return event->kind == GM_BROKER_REQUEST && (event->message->type == GM_MESSAGE_HEARTBEAT ||
                                                 event->message->type == GM_MESSAGE_PRESENCE ||
+                                                event->message->type == GM_MESSAGE_UNNEEDED_ASK ||
                                                 event->message->type == GM_MESSAGE_LEASE_ASK);
 }
 

@@ -30,7 +30,7 @@ struct gm_broker_runner_config {
     uint64_t download_bytes_per_s; /* from there; 0: no limit */
     const char *http_address;      /* of the status page (web/http.h); NULL: there is none */
     bool public_log;               /* /log/ needs no token */
-    const char *http_token;        /* NULL: it is for this machine alone */
+    const char *http_token;        /* Clients of that page must send it. */
     size_t files_max;              /* that this process may have open; 0: no limit */
     const struct gm_log *log;
     const atomic_bool *stop; /* ends the wait of gm_broker_runner_new; NULL: nothing does */

@@ -25,7 +25,7 @@ struct gm_demo {
     bool json;
     atomic_bool *stop; /* the user has asked for it, or the broker has died */
     char address[64];
-    char page[64]; /* where the broker shows what it does; empty: nothing here can */
+    char page[128]; /* where the broker shows what it does; empty: nothing here can */
     struct gm_key_public broker_key;
     struct gm_child broker;
     /* A request waits long for a broker that is only stopped, so a thread watches for its end. */

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/os/clock.h"
 #include "base/os/process.h"
+#include "base/text.h"
 #include "cli/demo/demo.h"
 #include "drill/lie.h"
 #include "trust/random.h"
@@ -184,6 +185,9 @@ static bool address_read(struct gm_demo *demo, const char *log)
                                  sizeof demo->address);
             (void)text_between((const char *)text.data, "\"page\":\"", demo->page,
                                sizeof demo->page);
+            char token[64];
+            if (text_between((const char *)text.data, "\"token\":\"", token, sizeof token))
+                gm_text_append(demo->page, sizeof demo->page, "?token=%s", token);
         }
     }
     gm_buf_fini(&text);

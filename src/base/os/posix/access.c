@@ -23,3 +23,10 @@ bool gm_access_survives_logout(const char *path, char group[static GM_GROUP_NAME
         return to_group;
     return (info.st_mode & 06) == 06;
 }
+
+void gm_access_folder_close(const char *path)
+{
+    struct stat info;
+    if (stat(path, &info) == 0)
+        (void)chmod(path, info.st_mode & 07700);
+}

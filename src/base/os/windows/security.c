@@ -79,6 +79,17 @@ void gm_security_inherit(wchar_t *path)
             NULL, NULL, &empty, NULL);
 }
 
+/* Windows passes the new ACL on to the files that inherit their rights from the folder. */
+void gm_access_folder_close(const char *path)
+{
+    wchar_t wide[GM_WIDE_PATH_MAX];
+    (void)gm_security_private_attributes();
+    if (gm_wide_from_path(path, wide) == ERROR_SUCCESS)
+        (void)SetNamedSecurityInfoW(wide, SE_FILE_OBJECT,
+                                    DACL_SECURITY_INFORMATION | PROTECTED_DACL_SECURITY_INFORMATION,
+                                    NULL, NULL, &us.rights.list, NULL);
+}
+
 /* Whether a SID is somebody other than this user, the system or the administrators. The OWNER
    RIGHTS SID does not count, because the owner is checked separately. */
 static bool is_other_user(PSID sid)

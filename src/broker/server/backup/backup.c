@@ -9,6 +9,7 @@
 #include "broker/server/backup/backup.h"
 #include "broker/server/backup/snapshot.h"
 #include "broker/server/store/ledger_mirror.h"
+#include "data/blob/blob_folder.h"
 
 /* These files, called notes, each hold one path and a newline. */
 #define OF "backup-of"   /* This note in a backup names the broker's folder. */
@@ -114,7 +115,7 @@ static enum gm_status backup_folder_claim(const struct gm_backup *keep, struct g
                               "%s: not empty, and not a backup: name another folder", keep->backup);
     else if (owner[0] == '\0' && (status = gm_dir_make(keep->backup, 0700, err)) == GM_OK)
         status = path_file_write(keep->backup, OF, keep->folder, err);
-    return status;
+    return status == GM_OK ? gm_blob_folder_make(keep->backup, err) : status;
 }
 
 static enum gm_status log_checkpoint_copy(struct gm_link_tree *tree, const char *from,
@@ -302,6 +303,8 @@ enum gm_status gm_broker_restore(struct gm_backup *keep, struct gm_error *err)
         status = target_lock(keep->folder, &lock, err);
     if (status == GM_OK)
         status = target_check(keep, err);
+    if (status == GM_OK)
+        status = gm_blob_folder_make(keep->folder, err);
     if (status == GM_OK)
         status = state_restore(state, keep, err);
     gm_file_close(&lock);

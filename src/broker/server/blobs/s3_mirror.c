@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/os/clock.h"
 #include "broker/server/blobs/s3_fraud.h"
+#include "data/blob/blob_folder.h"
 
 enum {
     FILES_AT_ONCE = 64,
@@ -40,7 +41,7 @@ enum gm_status gm_s3_mirror_open(const struct gm_s3_mirror_config *config,
     }
     (void)pthread_mutex_init(&mirror->work, NULL);
     (void)pthread_mutex_init(&mirror->lock, NULL);
-    enum gm_status status = gm_dir_make(config->blobs, 0755, err);
+    enum gm_status status = gm_blob_folder_make(config->blobs, err);
     if (status == GM_OK)
         status = gm_bucket_open(config->url, &mirror->bucket, err);
     mirror->shared = config->origin != NULL;
