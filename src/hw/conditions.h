@@ -2,9 +2,9 @@
    or a GPU, and whether a device was throttled. Like all measurements, they are only the claims of
    the report's signer.
 
-   Older releases refuse a report with a key or a kind of measurement that they do not know. So each
-   share of other programs is stored as an ordinary measurement of the machine, which they list but
-   never price (docs/internals/format-attest.md). All functions are pure. */
+   The keys and the kinds of measurement of a report are fixed by its format. So each share of other
+   programs is stored as an ordinary measurement of the machine, which is listed but never priced
+   (docs/internals/format-attest.md). All functions are pure. */
 #ifndef GM_HW_CONDITIONS_H
 #define GM_HW_CONDITIONS_H
 

@@ -82,8 +82,8 @@ static enum gm_status profile_bench(struct gm_bench_state *state, enum gm_profil
 static enum gm_status figures_bench(struct gm_bench_state *state, struct gm_error *err)
 {
     const struct gm_device *device = state->device;
-    /* A report has room for 64 figures, and earlier releases read no more. A GPU with tensor cores
-       has more, so the profiles that it emulates come last, and of those the replaced ones. */
+    /* A report has room for 64 figures. A GPU with tensor cores has more, so the profiles that it
+       emulates come last, and of those the replaced ones. */
     const enum gm_profile order[] = {
         GM_PROFILE_EXACT,    GM_PROFILE_FAST,     gm_lora_profile(device), GM_PROFILE_INT8,
         GM_PROFILE_TENSOR25, GM_PROFILE_TENSOR24, GM_PROFILE_TENSOR25_1,   GM_PROFILE_TENSOR24_1};
