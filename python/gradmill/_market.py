@@ -222,7 +222,10 @@ class Job:
         cancel: threading.Event | None = None,
         on_event: Listener | None = None,
     ) -> Record:
-        """Returns the status once the job is done. Ctrl-C and `cancel` leave the job running."""
+        """Returns the status once the job is done, and raises if its weights are in doubt.
+
+        Ctrl-C and `cancel` leave the job running.
+        """
         watch = Progress(progress, cancel, on_event, callback)
         # Keep a history that has validation rewards, since the broker does not know those.
         if not any("reward_validation" in m for m in self._history):
@@ -238,7 +241,7 @@ class Job:
         on_event: Listener | None = None,
         **settings: Any,
     ) -> Run:
-        """Downloads the latest weights into the folder `out`."""
+        """Downloads the latest weights into the folder `out`, or raises if they are in doubt."""
         folder = Path(out).expanduser().absolute()
         watch = Progress(progress, cancel, on_event)
         settings.setdefault("rewards", self._rewards)
@@ -267,7 +270,7 @@ class Job:
         """Has the broker recompute the steps whose results are suspect, and returns the status.
 
         `wait=True` waits for the end, and raises if some steps are still suspect. `keep=True`
-        continues with the weights as they are.
+        accepts the weights as they are, so that `wait` and `fetch` give them.
         """
         return call("job_recheck", *self._job, options(settings), cancel=cancel)
 

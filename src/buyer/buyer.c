@@ -49,10 +49,10 @@ static void message_log(void *ctx, const char *line)
                 warning != NULL ? warning : line);
 }
 
-void gm_buyer_suspect_weights_warn(struct gm_buyer *buyer, const struct gm_job_view *view)
+void gm_buyer_kept_doubt_warn(struct gm_buyer *buyer, const struct gm_job_view *view)
 {
     struct gm_error doubt;
-    if (gm_job_view_clean(view, &doubt) != GM_OK)
+    if (view->doubt_kept && gm_job_view_clean(view, &doubt) != GM_OK)
         gm_call_log(buyer->call, GM_LOG_WARN, "%s", doubt.text);
 }
 

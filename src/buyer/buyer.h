@@ -69,8 +69,8 @@ enum gm_status gm_buyer_join(struct gm_call *call, const struct gm_market_settin
 /* Gets the key's balance and the broker's price. *out is NULL if memory runs out. */
 enum gm_status gm_buyer_account_get(struct gm_buyer *buyer, json_t **out,
                                     struct gm_error *err) GM_MUST_USE;
-/* Emits a warning if the job's weights may depend on a wrong result. */
-void gm_buyer_suspect_weights_warn(struct gm_buyer *buyer, const struct gm_job_view *view);
+/* Emits a warning if the buyer has kept weights that may depend on a wrong result. */
+void gm_buyer_kept_doubt_warn(struct gm_buyer *buyer, const struct gm_job_view *view);
 /* Emits a warning if an evaluation has given NaN or infinity. */
 void gm_buyer_bad_loss_warn(struct gm_buyer *buyer, float loss_validation);
 /* Emits a warning if the job was cancelled but still pays for tasks in progress. */

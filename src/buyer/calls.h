@@ -35,7 +35,8 @@ gradmill_status gm_job_fetch_call(gradmill_context *context, gradmill_broker *br
                                   const char *job, gradmill_options options);
 /* Reports which weights of a job the broker keeps. The result has the latest "step" that can be
    fetched, that step counted in "updates", the "best_step" or 0, and the job's "save_every", "fed"
-   and "doubtful". Returns GRADMILL_NOT_FOUND if the broker has no weights of this job. */
+   and "sound_steps", and whether the latest weights are "usable". Returns GRADMILL_NOT_FOUND if the
+   broker has no weights of this job. */
 gradmill_status gm_job_checkpoints_call(gradmill_context *context, gradmill_broker *broker,
                                         const char *job);
 

@@ -10,6 +10,7 @@
 #include "buyer/feed_best.h"
 #include "client/feeder.h"
 #include "client/jobs.h"
+#include "client/recheck.h"
 #include "inference/answer_json.h"
 #include "train/result/model_card.h"
 #include "train/run/rewards.h"
@@ -147,13 +148,15 @@ static bool is_final_evaluation(const struct feeding *f, uint32_t updates)
            updates >= gm_reward_last_step(&f->rewards, gm_run_best_reward(&f->rewards.history));
 }
 
-/* Waits until the broker has the weights after `step`. The worker uploads them only when its
+/* Waits until the broker has usable weights after `step`. The worker uploads them only when its
    multi-step lease ends, so this asks for that. */
 static enum gm_status uploaded_weights_await(struct feeding *f, uint32_t step,
                                              const struct gm_hash *answers, struct gm_error *err)
 {
-    for (bool first = true;; first = false) {
+    for (bool first = true, told_doubt = false;; first = false) {
         struct gm_state_view state;
+        struct gm_job_view view;
+        struct gm_error doubt;
         struct gm_msg_feeds feeds;
         const enum gm_status status =
             gm_state_view_get(&f->buyer->market, f->feeder.job, step, &state, err);
@@ -162,11 +165,17 @@ static enum gm_status uploaded_weights_await(struct feeding *f, uint32_t step,
         GM_TRY(gm_feeder_status_get(&f->feeder, UINT64_MAX, &feeds, err));
         if (feeds.count != step || memcmp(feeds.answers, answers->bytes, GM_ROOT_BYTES) != 0)
             return gm_error_set(err, GM_STALE, "the answers of step %u no longer stand", step);
-        if (status != GM_NOT_FOUND || feeds.over)
+        GM_TRY(gm_job_view_get(&f->buyer->market, f->feeder.job, &view, err));
+        const bool doubted = status == GM_OK && gm_job_view_usable(&view, step, &doubt) != GM_OK;
+        if ((status != GM_NOT_FOUND && !doubted) || feeds.over)
             return status;
-        if (first)
+        if (doubted && !told_doubt)
+            gm_call_log(f->buyer->call, GM_LOG_WARN, "best/ has to wait: %s", doubt.text);
+        else if (first)
             progress_print(f, "waiting for the worker to upload these weights");
-        GM_TRY(gm_feeder_halt(&f->feeder, step, answers, false, err));
+        told_doubt |= doubted;
+        if (!doubted)
+            GM_TRY(gm_feeder_halt(&f->feeder, step, answers, false, err));
         GM_TRY(job_await(f, err));
     }
 }
@@ -444,7 +453,7 @@ static enum gm_status job_finish(struct feeding *f, struct gm_error *err)
     struct gm_job_view view;
     GM_TRY(gm_job_view_get(&f->buyer->market, f->feeder.job, &view, err));
     GM_TRY(is_training_job(f) ? reward_log_finish(f, &view, err) : answers_write(f, &view, err));
-    gm_buyer_suspect_weights_warn(f->buyer, &view);
+    gm_buyer_kept_doubt_warn(f->buyer, &view);
     if (view.state == GM_JOB_CANCELLED)
         return gm_error_set(err, GM_CANCELLED,
                             "the job was cancelled after step %llu; a new --id starts it anew",

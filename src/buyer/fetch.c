@@ -12,6 +12,7 @@
 #include "buyer/calls.h"
 #include "buyer/feed_best.h"
 #include "buyer/job_json.h"
+#include "buyer/job_page.h"
 #include "buyer/options.h"
 #include "buyer/submission.h"
 #include "call/version.h"
@@ -26,7 +27,6 @@
 #include "train/run/outdir.h"
 #include "train/run/rewards.h"
 #include "train/run/states.h"
-#include "web/report.h"
 
 const struct gm_option gm_fetch_options[] = {GM_FETCH_OPTIONS, {NULL, NULL, NULL, NULL}};
 
@@ -41,6 +41,17 @@ uint32_t gm_buyer_update_count(const struct gm_recipe *recipe, uint32_t steps)
 static uint32_t update_count_of(const struct gm_fetched *fetched, uint32_t steps)
 {
     return gm_buyer_update_count(&fetched->recipe, steps);
+}
+
+/* Counts the federated rounds before the fetched weights that have trained nothing. */
+static uint32_t lost_rounds_of(const struct gm_fetched *fetched)
+{
+    const struct gm_buf *curve = &fetched->curve;
+    const size_t end = gm_u64_min(fetched->step, curve->size_bytes / GM_POINT_BYTES);
+    uint32_t count = 0;
+    for (size_t i = 0; fetched->recipe.site_count > 0 && i < end; i++)
+        count += gm_load_u32(curve->data + i * GM_POINT_BYTES) == GM_LOSS_LOST_ROUND;
+    return count;
 }
 
 /* The training loss of the step that led to the weights of `step`. */
@@ -186,13 +197,15 @@ static json_t *origin_record_find(const struct gm_buyer *buyer, const struct gm_
     return origin;
 }
 
-static json_t *report_json(const struct gm_job_view *view)
+static json_t *report_json(const struct gm_job_view *view, uint32_t step)
 {
+    const bool suspect = step > view->sound_steps;
     char assurance[GM_ASSURANCE_CHARS], date[GM_TEXT_TIME_CHARS];
     return json_pack("{s:o, s:s, s:o, s:b, s:b, s:b}", "job", gm_json_hex(view->job, GM_ID_BYTES),
                      "date", gm_text_from_time(date, gm_clock_unix_s()), "assurance",
                      gm_text_json(gm_assurance_text(view, assurance)), "doubtful",
-                     view->doubtful_steps > 0, "disputed", view->disputed_steps > 0, "unconfirmed",
+                     suspect && view->doubtful_steps > 0, "disputed",
+                     suspect && view->disputed_steps > 0, "unconfirmed",
                      view->single_steps != 0 || view->unrecorded_steps != 0 ||
                          view->disputed_steps != 0 || view->second == GM_SECOND_EVEN);
 }
@@ -209,7 +222,8 @@ static struct gm_run_facts run_facts_collect(const struct gm_fetched *fetched,
         .release = gm_release,
         .job_hash = fetched->job_hash,
         .params = fetched->params,
-        .step = update_count_of(fetched, fetched->step),
+        .step = update_count_of(fetched, fetched->step) - lost_rounds_of(fetched),
+        .lost_rounds = lost_rounds_of(fetched),
         .step_count = update_count_of(fetched, fetched->recipe.step_count),
         .rewarded = rewarded,
         .rewards = rewards,
@@ -236,7 +250,7 @@ static enum gm_status result_facts_write(struct gm_buyer *buyer, const struct gm
                                           : origin_record_find(buyer, &fetched->job_hash, folder);
     gm_origin_broker_record(&fetched->job_hash, view->job, &buyer->market.broker);
     facts->states = checkpoint_hashes_get(&buyer->market, view->job, fetched, claim);
-    facts->broker = report_json(view);
+    facts->broker = report_json(view, fetched->step);
     if (gm_submission_matches_job(folder, &fetched->job_hash, view->job))
         facts->rewards_folder = folder;
     const enum gm_status status = facts->broker != NULL
@@ -370,9 +384,6 @@ static enum gm_status full_checkpoint_fetch(struct gm_buyer *buyer,
                     "last checkpoint before the doubt, after %s %llu",
                     gm_job_view_unit(&view), (unsigned long long)view.step, gm_job_view_unit(&view),
                     (unsigned long long)step);
-    else
-        gm_buyer_suspect_weights_warn(buyer,
-                                      &view); /* The weights became suspect during the download. */
     return gm_call_result(
         buyer->call,
         gm_job_rounds_add(
@@ -417,7 +428,9 @@ static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetc
         gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX);
     const bool worse = best.step != 0 && best.step != fetched->step;
     const bool asked = gm_args_has(&buyer->call->args, "--best");
-    gm_buyer_suspect_weights_warn(buyer, view);
+    const bool suspect = fetched->step > view->sound_steps;
+    if (suspect)
+        gm_buyer_kept_doubt_warn(buyer, view);
     gm_buyer_pending_pay_warn(buyer, view);
     gm_buyer_bad_loss_warn(buyer, validation_loss_of(fetched, fetched->step));
     if (worse && asked)
@@ -428,13 +441,14 @@ static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetc
                         ? ""
                         : "; set train.save_every or train.early_stopping to have them kept");
     char *file = gm_result_weights_path(dir);
-    json_t *result = json_pack(
-        "{s:I, s:o, s:o, s:I, s:o, s:o, s:o}", "step", (json_int_t)fetched->step, "params",
-        gm_json_hex(fetched->params.bytes, GM_HASH_SIZE), "model",
-        gm_text_json(file != NULL ? file : dir), "doubtful_steps", (json_int_t)view->doubtful_steps,
-        "loss_validation", gm_loss_json(validation_loss_of(fetched, fetched->step)), "best_step",
-        best.step != 0 ? json_integer(best.step) : json_null(), "best_loss_validation",
-        gm_loss_json(best.loss));
+    json_t *result = json_pack("{s:I, s:o, s:o, s:I, s:o, s:o, s:o}", "step",
+                               (json_int_t)(fetched->step - lost_rounds_of(fetched)), "params",
+                               gm_json_hex(fetched->params.bytes, GM_HASH_SIZE), "model",
+                               gm_text_json(file != NULL ? file : dir), "doubtful_steps",
+                               (json_int_t)(suspect ? view->doubtful_steps : 0), "loss_validation",
+                               gm_loss_json(validation_loss_of(fetched, fetched->step)),
+                               "best_step", best.step != 0 ? json_integer(best.step) : json_null(),
+                               "best_loss_validation", gm_loss_json(best.loss));
     gm_mem_free(file);
     (void)json_object_set_new(
         result, "better_kept",
@@ -443,47 +457,13 @@ static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetc
     (void)json_object_set_new(result, "loss_validation_first",
                               gm_loss_json(validation_loss_of(fetched, 0)));
     (void)json_object_set_new(result, "update_kept", gm_loss_json((float)update_kept));
+    (void)json_object_set_new(result, "lost_rounds", json_integer(lost_rounds_of(fetched)));
+    (void)json_object_set_new(result, "doubt_kept", json_boolean(suspect && view->doubt_kept));
     (void)json_object_set_new(result, "state", json_string(gm_job_state_name(view->state)));
     held_out_fields_add(result, fetched, view, rewards_folder(buyer->call, dir), rewards);
     (void)gm_reward_summary_add(result, rewards, update_count_of(fetched, fetched->step));
     return gm_job_budget_fields_add(gm_job_rounds_add(gm_job_assurance_add(result, view), view),
                                     view);
-}
-
-static enum gm_status page_write(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                 const char *path, struct gm_error *err)
-{
-    struct gm_message request = {.type = GM_MESSAGE_PAGE_ASK};
-    struct gm_reply reply;
-    struct gm_buf page;
-    memcpy(request.page_ask.job, id, GM_ID_BYTES);
-    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_PAGE, &reply, err));
-    gm_buf_init(&page, SIZE_MAX);
-    gm_page_report_write(reply.message.page.json, &page);
-    gm_reply_fini(&reply);
-    enum gm_status status;
-    uint32_t retries = 0;
-    do
-        status = page.status == GM_OK ? gm_file_write(path, 0644, gm_buf_view(&page), err)
-                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    while (gm_market_disk_await(market, status, &retries, err));
-    gm_buf_fini(&page);
-    return status;
-}
-
-/* Saves job.html. A failure is only a warning, but the page of an earlier fetch is always removed,
-   since it would describe other weights. */
-static void page_save(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES], const char *dir)
-{
-    struct gm_error why;
-    char *path = gm_path_join(dir, "job.html");
-    if (path == NULL)
-        return;
-    gm_path_discard(path);
-    (void)gm_dir_remove(path, NULL);
-    if (page_write(&buyer->market, id, path, &why) != GM_OK)
-        gm_call_log(buyer->call, GM_LOG_WARN, "job.html was not written: %s", why.text);
-    gm_mem_free(path);
 }
 
 static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
@@ -516,11 +496,13 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
         older_weights_warn(buyer->call, &before, fetched.step);
     if (status == GM_OK)
         status = gm_job_view_get(market, id, &after, err);
-    const struct gm_job_view *worse = gm_job_view_clean(&before, NULL) != GM_OK ? &before : &after;
+    const struct gm_job_view *worse = before.doubt_kept ? &before : &after;
     if (status == GM_OK)
         status = result_folder_finish(buyer, &fetched, &claim, dir, worse, &rewards, &notes, err);
     if (status == GM_OK)
-        page_save(buyer, id, dir);
+        gm_buyer_page_save(buyer, id, dir);
+    if (status == GM_OK)
+        status = gm_job_view_usable(worse, fetched.step, err);
     if (status == GM_OK &&
         (*out = result_make(buyer, &fetched, dir, worse, &rewards, notes.update_kept)) == NULL)
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");

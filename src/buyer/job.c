@@ -10,6 +10,7 @@
 #include "buyer/buyer.h"
 #include "buyer/calls.h"
 #include "buyer/job_json.h"
+#include "client/recheck.h"
 #include "job/best.h"
 
 enum { POLL_MS = 200, REFUND_MS = 10000 };
@@ -170,7 +171,7 @@ static enum gm_status watch_run(struct watch *watch, struct gm_error *err)
         if (ended)
             break;
     }
-    gm_buyer_suspect_weights_warn(watch->buyer, view);
+    gm_buyer_kept_doubt_warn(watch->buyer, view);
     gm_buyer_bad_loss_warn(watch->buyer, view->loss_validation);
     return gm_job_view_outcome(view, err);
 }
@@ -329,6 +330,9 @@ static void cancel_outcome_await(struct gm_buyer *buyer, struct gm_job_view *vie
                     "the weights of step %llu are still on a worker: keep it running until it has "
                     "uploaded them",
                     (unsigned long long)view->step);
+    struct gm_error doubt;
+    if (gm_job_view_usable(view, UINT64_MAX, &doubt) != GM_OK)
+        gm_call_log(buyer->call, GM_LOG_WARN, "%s", doubt.text);
     if (view->second != GM_SECOND_NONE && view->single_steps != 0)
         gm_call_log(buyer->call, GM_LOG_WARN,
                     "the second key has not repeated %llu of the job's %llu %ss, so one key alone "

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "client/assurance.h"
+#include "client/recheck.h"
 
 json_t *gm_text_json(const char *text)
 {
@@ -91,8 +92,8 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
         "s:s?, s:o, s:b, s:b, s:o, s:b}",
         "job", gm_json_hex(view->job, GM_ID_BYTES), "name", gm_text_json(view->name), "state",
         gm_job_state_name(view->state), "profile", gm_text_json(view->profile), "step",
-        (json_int_t)view->step, "steps", (json_int_t)view->step_count, "loss_first",
-        gm_loss_json(view->loss_first), "loss_last", gm_loss_json(view->loss_last),
+        (json_int_t)gm_job_view_trained_steps(view), "steps", (json_int_t)view->step_count,
+        "loss_first", gm_loss_json(view->loss_first), "loss_last", gm_loss_json(view->loss_last),
         "loss_validation", gm_loss_json(view->loss_validation), "tokens_per_s",
         (json_int_t)view->tokens_per_s, "workers", (json_int_t)view->workers, "reissued",
         (json_int_t)view->reissued, "rejected", (json_int_t)view->rejected, "rewinds",
@@ -106,6 +107,9 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
             object, "real_tokens_per_s",
             json_real((double)view->tokens_per_s * (double)view->real_ppm / GM_PPM));
     (void)json_object_set_new(object, "working", json_integer((json_int_t)view->working));
+    (void)json_object_set_new(object, "lost_rounds", json_integer((json_int_t)view->lost_rounds));
+    (void)json_object_set_new(object, "usable",
+                              json_boolean(gm_job_view_usable(view, UINT64_MAX, NULL) == GM_OK));
     (void)json_object_set_new(object, "nan_claimed",
                               json_boolean(gm_job_view_has(view, GM_REASON_NAN_CLAIMED)));
     return gm_job_budget_fields_add(gm_job_rounds_add(gm_job_assurance_add(object, view), view),

@@ -1,6 +1,7 @@
 /* Asks a broker which of a job's weights it keeps, without needing the job file. */
 #include "buyer/calls.h"
 #include "buyer/fetch.h"
+#include "client/recheck.h"
 
 static enum gm_status recipe_get(struct gm_market *market, const struct gm_hash *name,
                                  struct gm_recipe *out, struct gm_error *err)
@@ -31,10 +32,11 @@ static enum gm_status kept_weights_report(struct gm_buyer *buyer, struct gm_erro
         gm_state_view_fini(&best);
     GM_TRY(recipe_get(market, &latest.recipe, &recipe, err));
     json_t *kept =
-        json_pack("{s:I, s:I, s:I, s:I, s:b, s:b}", "step", (json_int_t)latest.step, "updates",
+        json_pack("{s:I, s:I, s:I, s:I, s:b, s:b, s:I}", "step", (json_int_t)latest.step, "updates",
                   (json_int_t)gm_buyer_update_count(&recipe, (uint32_t)latest.step), "best_step",
                   (json_int_t)best.step, "save_every", (json_int_t)recipe.save_every, "fed",
-                  recipe.fed, "doubtful", view.doubtful_steps > 0);
+                  recipe.fed, "usable", gm_job_view_usable(&view, latest.step, NULL) == GM_OK,
+                  "sound_steps", (json_int_t)view.sound_steps);
     gm_recipe_fini(&recipe);
     return gm_call_result(buyer->call, kept, err);
 }

@@ -105,7 +105,7 @@ static enum gm_status recheck_order(struct gm_buyer *buyer, struct gm_error *err
     if (wait)
         GM_TRY(recheck_wait(buyer, id, contests, &view, err));
     GM_TRY(gm_call_result(buyer->call, gm_job_view_json(&view), err));
-    if (wait && contests)
+    if (wait && contests && view.state != GM_JOB_DONE)
         GM_TRY(gm_job_view_outcome(&view, err));
     const enum gm_status status = wait ? gm_job_view_clean(&view, err) : GM_OK;
     return status == GM_OK || view.clean_step >= view.stored_steps

@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "client/market.h"
+#include "client/recheck.h"
 #include "client/weights_file.h"
 #include "job/diloco.h"
 #include "model/adapter.h"
@@ -19,6 +20,7 @@ struct fetch {
     struct gm_market *market;
     struct gm_recipe recipe;
     struct gm_program *gradient; /* its first inputs are the parameters, with names and shapes */
+    struct gm_job_view job;      /* as it was before `state` was asked for */
     struct gm_state_view state;
     bool exported; /* The model is an exported graph, as its fetched config shows. */
 };
@@ -179,11 +181,36 @@ static enum gm_status adapter_set_aside(const char *dir, struct gm_error *err)
     return GM_OK;
 }
 
+static bool state_is_current(const struct fetch *fetch)
+{
+    const struct gm_state_view *state = &fetch->state;
+    struct gm_state_view now;
+    if (gm_state_view_get(fetch->market, fetch->job.job, state->step, &now, NULL) != GM_OK)
+        return false;
+    const bool same = now.root_count == state->root_count &&
+                      memcmp(now.roots, state->roots, now.root_count * sizeof *now.roots) == 0;
+    gm_state_view_fini(&now);
+    return same;
+}
+
+/* A download can take hours, in which a cheater may be caught, and a recheck may even replace the
+   weights and leave the job clean. */
+static enum gm_status download_approve(void *ctx, struct gm_error *err)
+{
+    const struct fetch *fetch = ctx;
+    struct gm_job_view now;
+    GM_TRY(gm_job_view_get(fetch->market, fetch->job.job, &now, err));
+    GM_TRY(gm_job_view_usable(&now, fetch->state.step, err));
+    if (now.rewinds == fetch->job.rewinds || state_is_current(fetch))
+        return GM_OK;
+    return gm_error_set(err, GM_BUSY, "the job has gone back during the download: fetch again");
+}
+
 static enum gm_status files_write(struct fetch *fetch, const char *dir, struct gm_hash *name,
                                   struct gm_error *err)
 {
     const struct gm_weights_list weights = {fetch->recipe.param_count, fetch->gradient->inputs,
-                                            fetch->state.roots};
+                                            fetch->state.roots, download_approve, fetch};
     GM_TRY(gm_dir_make(dir, 0755, err));
     GM_TRY(config_write(fetch, dir, err));
     char *model =
@@ -205,7 +232,9 @@ static enum gm_status all_fetch(struct fetch *fetch, const uint8_t id[static GM_
                                 uint64_t step, const char *dir, struct gm_fetched *out,
                                 struct gm_error *err)
 {
+    GM_TRY(gm_job_view_get(fetch->market, id, &fetch->job, err));
     GM_TRY(gm_state_view_get(fetch->market, id, step, &fetch->state, err));
+    GM_TRY(gm_job_view_usable(&fetch->job, fetch->state.step, err));
     GM_TRY(recipe_get(fetch, err));
     GM_TRY(gradient_get(fetch, err));
     GM_TRY(files_write(fetch, dir, &out->params, err));

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/retry.h"
 #include "client/config.h"
+#include "client/recheck.h"
 #include "client/terms.h"
 #include "trust/blake3/blake3.h"
 
@@ -278,6 +279,9 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .cost_nano = info->cost_nano,
         .doubtful_steps = info->doubtful_steps,
         .clean_step = info->clean_step,
+        .sound_steps = info->sound_steps,
+        .doubt_kept = info->doubt_kept != 0,
+        .lost_rounds = gm_u64_min(info->lost_rounds, info->step),
         .rechecking = info->rechecking != 0,
         .contestable = info->contestable != 0,
         .single_steps = info->single_steps,
@@ -367,6 +371,11 @@ bool gm_job_view_unfunded(const struct gm_job_view *view)
            gm_job_view_has(view, GM_REASON_PRICE_TOO_HIGH);
 }
 
+uint64_t gm_job_view_trained_steps(const struct gm_job_view *view)
+{
+    return view->step - view->lost_rounds;
+}
+
 const char *gm_job_state_name(uint64_t state)
 {
     static const char *const names[] = {"?", "running", "done", "cancelled", "diverged", "failed"};
@@ -394,13 +403,13 @@ enum gm_status gm_job_view_outcome(const struct gm_job_view *view, struct gm_err
 {
     enum gm_status status = job_state_status(view->state);
     if (status == GM_OK)
-        return GM_OK;
+        return gm_job_view_usable(view, UINT64_MAX, err);
     if (gm_job_view_has(view, GM_REASON_NAN_CLAIMED))
         return gm_error_set(err, GM_DIVERGED, "the job is %s", view->text);
     const char *state = gm_job_state_name(view->state), *more = view->text;
     if (strcspn(more, ";") == strlen(state) && strncmp(more, state, strlen(state)) == 0)
         more += strlen(state);
     return gm_error_set(err, status, "the job is %s after %s %llu%s%s", state,
-                        gm_job_view_unit(view), (unsigned long long)view->step,
+                        gm_job_view_unit(view), (unsigned long long)gm_job_view_trained_steps(view),
                         more[0] != '\0' && more[0] != ';' ? ": " : "", more);
 }

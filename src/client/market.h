@@ -155,7 +155,8 @@ struct gm_job_view {
     uint64_t cost_nano;               /* so far */
     char currency[GM_CURRENCY_CHARS]; /* of a job with a budget */
     uint64_t doubtful_steps, clean_step;
-    bool rechecking, contestable;
+    uint64_t sound_steps, lost_rounds;
+    bool rechecking, contestable, doubt_kept;
     enum gm_fed fed; /* by its buyer (job/feed.h) */
     uint64_t single_steps;
     uint64_t moved_steps, disputes, disputed_steps;
@@ -189,7 +190,9 @@ bool gm_job_view_has(const struct gm_job_view *view, enum gm_reason reason);
 bool gm_job_view_unfunded(const struct gm_job_view *view);
 /* "running", "done", ... */
 const char *gm_job_state_name(uint64_t state);
-/* GM_OK for a job that is done, else why it ended. */
+/* Returns the steps that have trained the weights, which lost federated rounds have not. */
+uint64_t gm_job_view_trained_steps(const struct gm_job_view *view);
+/* GM_OK for a job that is done and whose weights are usable (client/recheck.h), else why not. */
 enum gm_status gm_job_view_outcome(const struct gm_job_view *view,
                                    struct gm_error *err) GM_MUST_USE;
 
@@ -217,7 +220,8 @@ struct gm_fetched {
 };
 /* Fetches the parameters of a job's state (`step` is as for gm_state_view_get) into
    DIR/model.safetensors with config.json, or those of an adapter into PEFT's files. The recipe and
-   the gradient program name and shape them. gm_fetched_fini follows in any case. */
+   the gradient program name and shape them. Weights that are not usable (client/recheck.h) are
+   refused. gm_fetched_fini follows in any case. */
 enum gm_status gm_market_fetch(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                uint64_t step, const char *dir, struct gm_fetched *out,
                                struct gm_error *err) GM_MUST_USE;

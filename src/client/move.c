@@ -129,11 +129,10 @@ static enum gm_status newest_state_download(struct taking *taking,
         return job_done_error(taking->err);
     /* Doubtful steps must not be moved, since another broker would report their weights as
        clean. */
-    if (job.doubtful_steps > 0)
-        return job.clean_step < job.step ? state_download(taking, id, job.clean_step, out)
-                                         : gm_job_view_clean(&job, taking->err);
-    if (job.disputed_steps > 0)
-        return gm_job_view_clean(&job, taking->err);
+    if (job.doubtful_steps > 0 || job.disputed_steps > 0)
+        return job.clean_step < job.step && job.clean_step <= job.sound_steps
+                   ? state_download(taking, id, job.clean_step, out)
+                   : gm_job_view_clean(&job, taking->err);
     enum gm_status status = state_download(taking, id, UINT64_MAX, out);
     if (!is_not_found_or_refused(status) || gm_hash_equal(&out->recipe, &none))
         return status;
@@ -209,6 +208,16 @@ static void pending_states_list(const struct pending *pending, struct gm_move *m
     }
 }
 
+/* Refuses a state that has come into doubt during its download. The buyer's choice to keep weights
+   does not count, since another broker would report them as clean. */
+static enum gm_status state_clean_check(const struct taking *taking,
+                                        const uint8_t id[static GM_ID_BYTES], uint64_t step)
+{
+    struct gm_job_view job;
+    GM_TRY(gm_job_view_get(taking->market, id, &job, taking->err));
+    return step <= job.sound_steps ? GM_OK : gm_job_view_clean(&job, taking->err);
+}
+
 /* Downloads the losses and the earlier states that are still needed, and writes the job.state file
    that refers to them all. */
 static enum gm_status state_file_write(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
@@ -243,6 +252,8 @@ static enum gm_status state_file_write(struct taking *taking, const uint8_t id[s
     pending_states_list(&pending, &move);
     if (status == GM_OK && (status = gm_move_encode(&move, &bytes)) != GM_OK)
         (void)gm_error_set(err, status, "%s: too large", path);
+    if (status == GM_OK)
+        status = state_clean_check(taking, id, state->step);
     if (status == GM_OK)
         status = gm_file_write(path, 0644, gm_buf_view(&bytes), err);
     for (uint32_t i = 0; i < pending.count; i++)

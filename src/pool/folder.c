@@ -20,6 +20,7 @@ struct visit {
     gradmill_options options;
     enum gm_status (*work)(struct visit *visit, struct gm_error *err);
     bool only_looks;
+    bool has_doubt;        /* Some weights were not written, because they are in doubt. */
     char out[GM_PATH_MAX]; /* This is the --out of the run. */
     struct gm_private_pool pool;
 };
@@ -122,11 +123,22 @@ static enum gm_status weights_write(struct visit *visit, bool half, bool is_over
     GM_TRY(gm_call_result(visit->pool.call, summary, err));
     gm_pool_format_recall(&results);
     results.models = json_object();
+    results.doubted = json_array();
     enum gm_status status = gm_pool_unfinished_fetch(&results, visit->folder, is_over, err);
     if (status == GM_OK && is_over && is_sweep(visit))
         status = gm_pool_sweep_cancel(&results, visit->folder, summary, err);
+    visit->has_doubt = json_array_size(results.doubted) > 0;
+    json_decref(results.doubted);
     json_decref(results.models);
     return status;
+}
+
+static enum gm_status doubt_report(const struct visit *visit, const char *deed,
+                                   struct gm_error *err)
+{
+    return visit->has_doubt
+               ? gm_error_set(err, GM_UNTRUSTED, "%s without the weights that are in doubt", deed)
+               : GM_OK;
 }
 
 static enum gm_status job_fetch(struct visit *visit, struct gm_error *err)
@@ -134,8 +146,10 @@ static enum gm_status job_fetch(struct visit *visit, struct gm_error *err)
     struct gm_private_pool *pool = &visit->pool;
     const struct gm_args *args = &pool->call->args;
     const bool half = gm_args_given(args, "--half") != NULL;
-    if (!gm_args_has(args, "--out") && args->repeat_count == (half ? 1 : 0))
-        return weights_write(visit, half, false, err);
+    if (!gm_args_has(args, "--out") && args->repeat_count == (half ? 1 : 0)) {
+        GM_TRY(weights_write(visit, half, false, err));
+        return doubt_report(visit, "the fetch has ended", err);
+    }
     GM_TRY(submitted_job_check(visit, err));
     return broker_result_forward(
         visit, gm_job_fetch_call(pool->context, pool->broker, visit->folder, visit->options), err);
@@ -183,7 +197,7 @@ static enum gm_status run_cancel(struct visit *visit, struct gm_error *err)
     GM_TRY(weights_write(visit, false, true, err));
     gm_pool_submission_files_retire(visit->out, is_sweep(visit));
     visit->pool.is_spent = true;
-    return GM_OK;
+    return doubt_report(visit, "the run is cancelled", err);
 }
 
 static enum gm_status pool_open_and_run_action(struct gm_call *call, void *ctx,

@@ -156,12 +156,16 @@ static enum gm_status kept_weights_fetch(const struct gm_pool_results *results, 
     const bool is_fed = json_is_true(json_object_get(kept, "fed"));
     const uint64_t step = json_count_get(kept, "step"), updates = json_count_get(kept, "updates");
     const uint64_t every = is_fed ? 0 : json_count_get(kept, "save_every");
-    if (json_is_true(json_object_get(kept, "doubtful"))) {
+    if (!json_is_true(json_object_get(kept, "usable"))) {
+        const uint64_t sound = json_count_get(kept, "sound_steps");
         gm_call_log(results->pool->call, GM_LOG_WARN,
-                    "%s gets no weights now, because some of its steps are in doubt", job);
-        return GM_OK;
-    }
-    if (updates != 0 && !gm_pool_has_model(job)) {
+                    "%s gets no weights from after step %llu, because they are in doubt", job,
+                    (unsigned long long)sound);
+        (void)json_array_append_new(results->doubted, gm_text_json(job));
+        (void)json_object_set_new(kept, "step", json_integer((json_int_t)sound));
+        if (json_count_get(kept, "best_step") > sound)
+            (void)json_object_del(kept, "best_step");
+    } else if (updates != 0 && !gm_pool_has_model(job)) {
         if (is_over)
             GM_TRY(model_fetch(results, job, is_fed, err));
         else if (every == 0 || step % every != 0)

@@ -16,6 +16,7 @@ struct gm_pool_results {
     bool merge;      /* When a run is over, its adapter is merged into the base model. */
     /* When a run is over, this object gets the result of fetching each folder. It may be NULL. */
     json_t *models;
+    json_t *doubted; /* If not NULL, this list gets the jobs whose latest weights are left out. */
 };
 
 /* Stores `half` and `merge` in the pool, so that later commands such as fetch and cancel write
@@ -38,8 +39,8 @@ enum gm_status gm_pool_checkpoints_fetch(const struct gm_pool_results *results, 
                                          uint64_t save_every, json_t *last,
                                          struct gm_error *err) GM_MUST_USE;
 /* Fetches best/, the checkpoints and the latest weights of each job in `out`, which is one job or a
-   sweep. The latest weights become checkpoint-STEP, or the job's model if the run `is_over`. A job
-   whose weights may depend on a wrong result is skipped. */
+   sweep. The latest weights become checkpoint-STEP, or the job's model if the run `is_over`.
+   Weights that are in doubt are left out. */
 enum gm_status gm_pool_unfinished_fetch(const struct gm_pool_results *results, const char *out,
                                         bool is_over, struct gm_error *err) GM_MUST_USE;
 

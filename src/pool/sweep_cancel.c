@@ -5,7 +5,6 @@
 #include "base/text.h"
 #include "buyer/buyer.h"
 #include "buyer/job_json.h"
-#include "client/recheck.h"
 #include "sweep/compare.h"
 #include "sweep/grid.h"
 #include "sweep/record.h"
@@ -48,8 +47,7 @@ static enum gm_status cancelled_job_describe(struct gm_buyer *buyer, struct gm_e
     if (view.state != GM_JOB_DONE)
         (void)json_object_del(job, "assurance");
     GM_TRY(gm_call_result(buyer->call, job, err));
-    GM_TRY(gm_job_view_outcome(&view, err));
-    return gm_job_view_clean(&view, err);
+    return gm_job_view_outcome(&view, err);
 }
 
 static const char *job_folder_path(const char *out, json_t *job, char folder[static GM_PATH_MAX])

@@ -273,9 +273,9 @@ static const char *job_folder_path(const struct run *run, const struct gm_job_ne
     return out;
 }
 
-/* Recomputes the steps that are doubtful because their host was banned. A continued run must ask
-   for this itself, since nobody else can reach its broker. Steps that stay doubtful are reported
-   with the result. */
+/* Recomputes the steps that are disputed, or doubtful because their host was banned. A continued
+   run must ask for this itself, since nobody else can reach its broker. Steps that stay doubtful
+   are reported with the result. */
 static enum gm_status doubtful_steps_recompute(struct run *run, struct gm_error *err)
 {
     static const char *const options[] = {"wait", NULL};
@@ -286,7 +286,7 @@ static enum gm_status doubtful_steps_recompute(struct run *run, struct gm_error 
             gm_job_status_call(pool->context, pool->broker, folder) != GRADMILL_OK)
             continue;
         const gradmill_record *job = gradmill_context_result(pool->context);
-        if (gradmill_record_number(job, "doubtful_steps") == 0 ||
+        if (gradmill_record_number(job, "usable") == 1 ||
             strcmp(gradmill_record_text(job, "state"), "done") != 0)
             continue;
         gm_call_log(run->call, GM_LOG_INFO, "recomputing the doubtful steps of %s", folder);
@@ -355,9 +355,11 @@ static enum gm_status result_get(struct run *run, struct gm_error *err)
 {
     struct gm_private_pool *pool = &run->pool;
     /* A job that this process feeds with data has already ended when its submission returns. */
-    if (!run->needs.jobs[0].is_fed)
-        GM_TRY(job_watch(run, err));
-    GM_TRY(gm_hosts_bans_check(pool->hosts, pool->context, err));
+    const enum gm_status watched = run->needs.jobs[0].is_fed ? GM_OK : job_watch(run, err);
+    /* A ban explains doubtful weights best. */
+    if (watched == GM_OK || watched == GM_UNTRUSTED)
+        GM_TRY(gm_hosts_bans_check(pool->hosts, pool->context, err));
+    GM_TRY(watched);
     GM_TRY(gm_pool_weights_fetch(&run->results, run->out, "", run->results.merge ? "merge" : NULL,
                                  err));
     json_t *result = last_call_result_json(run);

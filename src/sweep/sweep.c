@@ -12,7 +12,7 @@
 #include "buyer/job_json.h"
 #include "buyer/submission.h"
 #include "call/dir_lock.h"
-#include "client/recheck.h"
+#include "client/weights_file.h"
 #include "model/pretrained.h"
 #include "sweep/compare.h"
 #include "sweep/record.h"
@@ -355,6 +355,20 @@ static enum gm_status results_get(struct job *job, const struct gm_job_view *vie
     return GM_OK;
 }
 
+/* Takes back weights that the sweep fetched before they came into doubt. Their file becomes an
+   unfinished download again, which a later fetch checks and reuses. */
+static enum gm_status weights_withdraw(const struct job *job, struct gm_error *err)
+{
+    if (!has_weights(job))
+        return GM_OK;
+    char *path = gm_result_weights_path(job->folder);
+    const enum gm_status status = path != NULL
+                                      ? gm_weights_file_withdraw(path, err)
+                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_mem_free(path);
+    return status;
+}
+
 static enum gm_status job_collect(struct job *job, const struct gm_job_view *view,
                                   struct gm_error *err)
 {
@@ -363,19 +377,23 @@ static enum gm_status job_collect(struct job *job, const struct gm_job_view *vie
     const enum gm_status outcome = gm_job_view_outcome(view, &why);
     const bool fetches = outcome == GM_OK && view->fed != GM_FED_PROMPTS;
     GM_TRY(fingerprint_get(job, view, &fingerprint, err));
-    const bool known = json_equal(fingerprint, json_object_get(job->record, "fingerprint")) &&
-                       (!fetches || has_weights(job));
-    const enum gm_status status = known ? GM_OK : results_get(job, view, fetches, err);
+    const bool doubtful = outcome == GM_UNTRUSTED;
+    const bool known =
+        json_equal(fingerprint, json_object_get(job->record, "fingerprint")) &&
+        (!fetches || has_weights(job)) &&
+        doubtful == (strcmp(gm_sweep_job_field_text(job->record, "state"), "doubtful") == 0);
+    enum gm_status status = known ? GM_OK : results_get(job, view, fetches, err);
+    if (status == GM_OK && !known && doubtful)
+        status = weights_withdraw(job, err);
     if (status == GM_OK)
         (void)json_object_set(job->record, "fingerprint", fingerprint);
     json_decref(fingerprint);
     if (status != GM_OK || known)
         return status;
-    if (outcome != GM_OK)
-        return state_set(job, outcome == GM_DIVERGED ? "diverged" : gm_job_state_name(view->state),
-                         &why, err);
-    return gm_job_view_clean(view, &why) == GM_OK ? state_set(job, "done", NULL, err)
-                                                  : state_set(job, "doubtful", &why, err);
+    const char *state = doubtful                 ? "doubtful"
+                        : outcome == GM_DIVERGED ? "diverged"
+                                                 : gm_job_state_name(view->state);
+    return state_set(job, state, outcome != GM_OK ? &why : NULL, err);
 }
 
 static void wait_reason_record(struct job *job, const struct gm_job_view *view)

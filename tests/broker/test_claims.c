@@ -153,6 +153,18 @@ Test(claims, two_keys_clear_it_although_a_further_claim_waits_for_its_turn)
     cr_assert_eq(job_info().disputed_steps, 0);
 }
 
+Test(claims, the_buyer_can_keep_disputed_weights)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_BUDGET,
+                             .budget = {.request = {77}, .recheck = GM_RECHECK_KEEP}};
+    job_finish_without_liars();
+    cr_assert(job_info().sound_steps == CLAIMED && !job_info().doubt_kept);
+    memcpy(ask.budget.job, market.story.job, GM_ID_BYTES);
+    cr_assert_eq(market_ask(&market, BUYER, &ask)->type, GM_MESSAGE_OK);
+    gm_desk_restart(&market.story.desk);
+    cr_assert(job_info().doubt_kept && job_info().disputed_steps == 1);
+}
+
 Test(claims, a_recheck_that_is_refused_leaves_no_doubt_behind)
 {
     struct gm_message ask = {.type = GM_MESSAGE_BUDGET,

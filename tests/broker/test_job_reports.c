@@ -128,3 +128,23 @@ Test(job_reports, weights_that_fail_verification_come_with_the_remedy_that_can_w
     view.rechecking = true;
     cr_assert(advice_contains(view, "under way"));
 }
+
+Test(job_reports, weights_are_usable_before_the_suspicion_or_by_the_buyers_choice)
+{
+    const struct gm_job_view suspects[] = {
+        {.doubtful_steps = 1},
+        {.disputed_steps = 1},
+        {.doubtful_steps = 1, .reasons = gm_reason_bit(GM_REASON_WEIGHTS_WRONG)}};
+    for (size_t i = 0; i < sizeof suspects / sizeof *suspects; i++) {
+        struct gm_job_view view = suspects[i];
+        struct gm_error err;
+        view.state = GM_JOB_DONE;
+        view.sound_steps = 4;
+        cr_assert_eq(gm_job_view_usable(&view, 4, &err), GM_OK);
+        cr_assert_eq(gm_job_view_usable(&view, 5, &err), GM_UNTRUSTED);
+        cr_assert(gm_job_view_outcome(&view, &err) == GM_UNTRUSTED && strstr(err.text, "--keep"));
+        view.doubt_kept = true;
+        cr_assert_eq(gm_job_view_outcome(&view, &err), GM_OK);
+        cr_assert_eq(gm_job_view_clean(&view, &err), GM_UNTRUSTED);
+    }
+}

@@ -122,6 +122,25 @@ Test(recheck, beyond_redo_the_buyer_can_keep_the_weights_marked_and_still_pay_la
     story_fini(&story);
 }
 
+Test(recheck, keeping_weights_covers_only_the_doubt_that_was_known)
+{
+    struct story story;
+    market_open(&story, 0);
+    shards_contribute(&story, SECOND_LIAR, 3, 1, false);
+    shards_contribute(&story, LIAR, 10, 1, false);
+    run_to(&story, 20);
+    cr_assert_eq(info(&story).sound_steps, 20);
+    get_caught(&story, LIAR);
+    cr_assert(info(&story).sound_steps == 10 && !info(&story).doubt_kept);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_KEEP, 0)->type, GM_MESSAGE_OK);
+    gm_desk_restart(&story.desk);
+    run_to(&story, 30);
+    cr_assert(info(&story).doubt_kept);
+    get_caught(&story, SECOND_LIAR);
+    cr_assert(info(&story).sound_steps == 3 && !info(&story).doubt_kept);
+    story_fini(&story);
+}
+
 Test(recheck, a_cancel_leaves_the_newest_weights_marked)
 {
     struct story story;

@@ -83,6 +83,8 @@ ask cancel "$job" >/dev/null || fail "the second job was not cancelled"
 ends 7 'weights are doubtful' joined verify shards
 ends 7 'weights are doubtful' away verify bare
 ends 0 'training was not checked' stranger verify shards
+ends 7 doubtful ask fetch "$first" --out doubted
+ends 0 . ask recheck "$first" --keep
 ends 0 doubtful ask fetch "$first" --out doubted
 ends 7 'when they were fetched' stranger verify doubted
 replays doubted

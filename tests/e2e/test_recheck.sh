@@ -1,7 +1,7 @@
 #!/bin/sh
 # A worker takes part in one job, and is banned for cheating in the next. The first job is then
-# marked doubtful, even across a restart, until its buyer has the suspect steps recomputed
-# (`recheck`).
+# marked doubtful, even across a restart, and gives no weights until its buyer keeps them or has the
+# suspect steps recomputed (`recheck`).
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -36,6 +36,25 @@ finish TERM broker
 broker_start
 [ "$(job_text state)" = "done" ] || fail "the job is no longer done"
 [ "$(job_number doubtful_steps)" -gt 0 ] || fail "the job is not marked"
+verify_ends 7
+refuses() { # VERB [OPTIONS]
+    code=0
+    ask "$@" >"$dir/refused.txt" 2>&1 || code=$?
+    [ "$code" -eq 7 ] || fail "$* ended with $code: $(cat "$dir/refused.txt")"
+    grep -q 'recheck --keep' "$dir/refused.txt" || fail "$* names no way out"
+    [ ! -e "$dir/fetched" ] || fail "$* wrote files"
+}
+refuses status "$job" --wait
+refuses fetch "$job" --out "$dir/fetched"
+refuses fetch "$job" --out "$dir/fetched" --half
+refuses fetch "$job" --out "$dir/fetched" --step 30
+ask status "$job" --json | grep -q '"usable":false' || fail "status calls the weights usable"
+ask fetch "$job" --out "$dir/early" --step 0 >/dev/null 2>&1 || fail "weights before the doubt are refused"
+! grep -q "These weights are doubtful" "$dir/early/README.md" || fail "weights before the doubt are marked"
+
+ask recheck "$job" --keep >/dev/null || fail "recheck --keep ended with $?"
+finish TERM broker
+broker_start
 verify_ends 7
 ask fetch "$job" --out "$dir/fetched" >"$dir/fetch.txt" 2>&1 || fail "fetch ended with $?"
 grep -q 'warning: the weights are doubtful' "$dir/fetch.txt" || fail "fetch gave no warning"

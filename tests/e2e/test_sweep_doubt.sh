@@ -22,6 +22,13 @@ until_true grep -q "key $(key_hex liar) is banned" broker.log
 finish 0 sweep
 [ "$code" -eq 7 ] || fail "the sweep ended with $code"
 grep -q '^ *-  steps-40  *doubtful' sweep.log || fail "the table does not show the doubt"
+[ ! -e runs/steps-40/model.safetensors ] || fail "the doubtful weights are still a model"
+
+"$gradmill" recheck runs/steps-40 --keep >keep.log 2>&1 || fail "recheck --keep ended with $?"
+start kept "$@"
+finish 0 kept
+[ "$code" -eq 9 ] || fail "the sweep with a kept and a cancelled job ended with $code"
+[ -s runs/steps-40/model.safetensors ] || fail "the kept weights were not fetched"
 grep -q 'These weights are doubtful' runs/steps-40/README.md || fail "the model card gives no warning"
 
 finish TERM house

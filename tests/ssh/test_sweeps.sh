@@ -55,6 +55,7 @@ host_own box '--lie scaled'
 steps box
 said_wait
 [ "$code" = 7 ] || fail "the forger has ended it with $code"
+ends 7 'without the weights that are in doubt' fetch doubt
 steps spare
 said_wait
 [ "$code" = 0 ] || fail "the sweep has ended with $code on an honest host"

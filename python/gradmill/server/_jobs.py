@@ -191,6 +191,13 @@ class Jobs:
         )
         raise ApiError(404, "model_not_found", message, "model")
 
+    def usable_path(self, row: Row) -> Path:
+        """Returns where a job's model or weights file is, unless its weights are in doubt."""
+        path = Path(row.private["path"])
+        self.retrieve(path.parts[1])
+        Journal(self._store, path.parts[1]).usable_check()
+        return self._store.folder / path
+
     def _earlier(self, digest: str, key: str | None, is_retry: bool) -> Record | None:
         """Returns the job that an earlier attempt of this same request created, if there is one."""
         if key is not None:
@@ -211,6 +218,7 @@ class Jobs:
         private = self.model(model).private
         folder = self._store.folder / private["path"]
         earlier = Journal(self._store, Path(private["path"]).parts[1])
+        earlier.usable_check()
         name, settings = earlier.row().private["base_name"], earlier.settings()
         if name not in self._models:
             raise invalid("model", f"its base {name} is no longer allowed")

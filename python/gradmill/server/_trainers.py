@@ -13,7 +13,7 @@ from typing import TypeVar
 import gradmill
 
 from ._chat import NO_ROOM, Chat
-from ._errors import ApiError, invalid, no_credits
+from ._errors import ApiError, doubtful, invalid, no_credits
 from ._journal import Journal
 from ._options import Options
 from ._requests import shown_method
@@ -320,6 +320,10 @@ class Market:
                 "operator refunds what it cost. Create the job again."
             )
             raise ApiError(404, "job_lost", message) from None
+        except gradmill.Error as failure:
+            if failure.status != "UNTRUSTED" or failure.result.get("usable", True):
+                raise
+            raise doubtful(journal.id) from None
 
     def _buy(self, journal: Journal, stop: threading.Event) -> None:
         job = self._patiently(
@@ -333,6 +337,7 @@ class Market:
         run = self._patiently(journal, stop, lambda: self._fetch(journal, stop, job))
         journal.update({}, version=_weights_fingerprint(status))
         journal.doubt(own=run.result["doubtful_steps"])
+        journal.usable_check()
         journal.succeed(run.step, run.params, run.result.get("best_step"))
 
     def review(self, journal: Journal) -> Record | None:
@@ -342,14 +347,13 @@ class Market:
         self._note_cost(journal, status)
         if status["doubtful_steps"]:
             journal.doubt(own=status["doubtful_steps"])
-        if status["doubtful_steps"] or status["rechecking"] or status["state"] != "done":
-            return None
-        was_doubtful = private.get("doubts", {}).get("own")
-        return (
-            status
-            if was_doubtful or private.get("version") != _weights_fingerprint(status)
-            else None
-        )
+        version, now = private.get("version") or [], _weights_fingerprint(status)
+        is_settled = status["usable"] and not status["rechecking"] and status["state"] == "done"
+        # A recheck that has changed only the cost has confirmed the weights that are here.
+        if not status["usable"] or (is_settled and version[1:] == now[1:]):
+            journal.update({}, usable=status["usable"])
+        is_cleared = private.get("doubts", {}).get("own") and not status["doubtful_steps"]
+        return status if is_settled and (is_cleared or version != now) else None
 
     def fetch_again(self, journal: Journal, status: Record, stop: threading.Event) -> None:
         before = journal.row().public["gradmill"]
@@ -357,7 +361,7 @@ class Market:
         journal.update({"result_files": journal.checkpoint(run.step, journal.out)})
         journal.note(params=run.params)
         journal.doubt(own=run.result["doubtful_steps"])
-        journal.update({}, version=_weights_fingerprint(status))
+        journal.update({}, version=_weights_fingerprint(status), usable=True)
         if run.params != before["params"]:
             message = f"A recheck has replaced the weights with {run.params}. Download them again."
             journal.say(message, "warn")

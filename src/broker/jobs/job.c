@@ -251,7 +251,7 @@ static enum gm_status step_note(struct gm_broker *broker, struct gm_broker_job *
 {
     if (!round_is_empty(broker, job))
         return gm_broker_loss_curve_note(job, job->step, false, job->losses.last);
-    GM_TRY(gm_broker_loss_curve_note(job, job->step, false, GM_BROKER_LOSS_EMPTY_ROUND));
+    GM_TRY(gm_broker_loss_curve_note(job, job->step, false, GM_LOSS_LOST_ROUND));
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: round %u was lost, because too few sites took part%s%.300s",
                               job->recipe.name, job->step + 1,

@@ -100,9 +100,9 @@ enum gm_status gm_broker_loss_curve_import(struct gm_broker_job *job, uint32_t s
         const uint32_t validation = gm_load_u32(points.data + i * GM_POINT_BYTES + 4);
         GM_TRY(gm_broker_loss_curve_note(job, (uint32_t)i, false, loss));
         GM_TRY(gm_broker_loss_curve_note(job, (uint32_t)i, true, validation));
-        if (i == 0 && loss != GM_BROKER_LOSS_EMPTY_ROUND)
+        if (i == 0 && loss != GM_LOSS_LOST_ROUND)
             job->losses.first = loss;
-        if (i < step && loss != GM_BROKER_LOSS_EMPTY_ROUND)
+        if (i < step && loss != GM_LOSS_LOST_ROUND)
             job->losses.last = loss;
         if (validation != UINT32_MAX)
             job->losses.validation = validation;
@@ -118,7 +118,7 @@ uint32_t gm_broker_loss_curve_empty_rounds(const struct gm_broker_job *job, uint
         return 0;
     for (uint32_t step = 0; step < job->step && step < points; step++) {
         if (gm_load_u32(job->losses.curve.data + (size_t)step * GM_POINT_BYTES) ==
-            GM_BROKER_LOSS_EMPTY_ROUND) {
+            GM_LOSS_LOST_ROUND) {
             count++;
             *last = step;
         }

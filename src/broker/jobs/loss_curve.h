@@ -4,10 +4,6 @@
 
 #include "broker/state/state.h"
 
-/* A federated job has no training loss. This NaN in its place marks a round that changed nothing,
-   so the mark is stored, undone and moved with the curve, and every client reads it as no loss. */
-#define GM_BROKER_LOSS_EMPTY_ROUND (UINT32_MAX - 1)
-
 /* Records the training loss of `step` or, with `validation`, the validation loss of the state
    before it. This replaces any value from an earlier run of the step that was undone. */
 enum gm_status gm_broker_loss_curve_note(struct gm_broker_job *job, uint32_t step, bool validation,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "base/money.h"
 #include "base/text.h"
 #include "broker/billing/budget.h"
@@ -211,6 +212,34 @@ bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_mov
     return false;
 }
 
+static bool weights_are_wrong(const struct gm_broker_job *job)
+{
+    const uint32_t head = gm_broker_job_head(job);
+    return gm_broker_provenance_first_step(job, GM_BROKER_STEPS_STALE, 0, head) < head &&
+           gm_profile_is_exact(job->recipe.profile);
+}
+
+struct gm_broker_suspicion gm_broker_recheck_suspicion(const struct gm_broker *broker,
+                                                       const struct gm_broker_job *job)
+{
+    const struct gm_assurance known = gm_broker_assurance(broker, job);
+    struct gm_broker_suspicion found = {known.doubtful, known.disputed,
+                                        gm_broker_first_doubtful_step(broker, job),
+                                        weights_are_wrong(job)};
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *run = job->segments.at[i];
+        if (gm_broker_run_has_disputed_steps(job, run))
+            found.sound_steps = gm_u64_min(found.sound_steps, gm_broker_segment_step(run));
+    }
+    return found;
+}
+
+bool gm_broker_recheck_is_kept(const struct gm_broker_job *job, struct gm_broker_suspicion now)
+{
+    return now.doubtful_steps + now.disputed_steps > 0 &&
+           memcmp(&now, &job->recheck.kept, sizeof now) == 0;
+}
+
 /* ---- disputed steps ---- */
 
 /* Marks the steps of disputed segments as doubtful, or clears them. An absent key holds a dispute
@@ -248,8 +277,9 @@ static enum gm_status disputed_steps_recompute(struct gm_broker *broker, struct 
 static const char *recheck_refusal_reason(const struct gm_broker *broker, struct gm_broker_job *job,
                                           uint64_t choice)
 {
-    if (gm_broker_assurance(broker, job).doubtful == 0 &&
-        !(choice == GM_RECHECK_PAY && gm_broker_ended_by_claim(job)))
+    const struct gm_assurance known = gm_broker_assurance(broker, job);
+    if (known.doubtful == 0 &&
+        !(choice == GM_RECHECK_PAY ? gm_broker_ended_by_claim(job) : known.disputed > 0))
         return "no step of the job is in doubt";
     if (job->recheck.closing == GM_BROKER_CLOSING_FOR_PAY)
         return "the job is being cancelled: ask again when its last tasks have ended";
@@ -334,7 +364,12 @@ enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_m
     GM_TRY(recheck_request_decide(broker, job, ask, &granted));
     if (!granted)
         return GM_OK;
-    job->recheck.choice = ask->recheck;
+    const bool keeps = ask->recheck == GM_RECHECK_KEEP;
+    job->recheck.kept =
+        keeps ? gm_broker_recheck_suspicion(broker, job) : (struct gm_broker_suspicion){0};
+    /* Keeping disputed weights declines no recheck of steps that may become doubtful later. */
+    if (!keeps || job->recheck.kept.doubtful_steps > 0)
+        job->recheck.choice = ask->recheck;
     job->segments.nan_contested |= ask->recheck == GM_RECHECK_PAY && gm_broker_ended_by_claim(job);
     job->dirty = job->news = true;
     if (gm_broker_job_over(job) && ask->recheck == GM_RECHECK_PAY)
@@ -377,7 +412,7 @@ enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
                            "again");
         return GM_REASON_NONE;
     }
-    const bool wrong = stale < head && gm_profile_is_exact(job->recipe.profile);
+    const bool wrong = weights_are_wrong(job);
     if (stale < head)
         (void)snprintf(why, sizeof why, "a recheck gave other weights by %s %u%s",
                        gm_broker_unit(job)->word, stale, wrong ? ", so these are wrong" : "");

@@ -27,9 +27,14 @@ bool gm_broker_recheck_awaits_replays(const struct gm_broker_job *job);
 enum gm_status gm_broker_recheck_settle(struct gm_broker *broker,
                                         struct gm_broker_job *job) GM_MUST_USE;
 /* Handles a BUDGET request by which the buyer pays for a recheck of doubtful or disputed steps, or
-   declines it. */
+   keeps the weights as they are. */
 enum gm_status gm_broker_recheck_ask(struct gm_broker *broker,
                                      const struct gm_msg_budget *ask) GM_MUST_USE;
+/* Returns what is held against the job's weights now. */
+struct gm_broker_suspicion gm_broker_recheck_suspicion(const struct gm_broker *broker,
+                                                       const struct gm_broker_job *job);
+/* Whether the buyer has chosen to keep the weights in view of this very suspicion. */
+bool gm_broker_recheck_is_kept(const struct gm_broker_job *job, struct gm_broker_suspicion now);
 /* Whether the state that the sender submits to continue from is a doubtful state of one of its own
    jobs. */
 struct gm_move;

@@ -18,7 +18,7 @@ static bool point_read(const uint8_t *losses, uint64_t step, struct point *out)
     memcpy(&out->loss, &bits, sizeof bits);
     if (!isfinite(out->loss))
         out->loss = INFINITY;
-    return bits < GM_BROKER_LOSS_EMPTY_ROUND;
+    return bits < GM_LOSS_LOST_ROUND;
 }
 
 /* Writes a point unless its step is *last, the step that was written last. */

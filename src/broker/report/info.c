@@ -50,6 +50,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
     const uint64_t reasons = gm_broker_job_text(broker, job, now, text);
     struct gm_message reply = {.type = GM_MESSAGE_JOB_INFO};
     const struct gm_assurance known = gm_broker_assurance(broker, job);
+    const struct gm_broker_suspicion suspicion = gm_broker_recheck_suspicion(broker, job);
     reply.job_info = (struct gm_msg_job_info){
         .state = gm_broker_job_shown_state(job),
         .step = gm_broker_job_progress(job),
@@ -86,6 +87,9 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .disputes = known.disputes,
         .disputed_steps = known.disputed,
         .second = job->segments.second.choice,
+        .sound_steps = suspicion.sound_steps,
+        .doubt_kept = gm_broker_recheck_is_kept(job, suspicion),
+        .lost_rounds = gm_broker_loss_curve_empty_rounds(job, &(uint32_t){0}),
     };
     for (size_t i = 0; !gm_broker_job_over(job) && i < broker->peer_count; i++)
         reply.job_info.working += gm_broker_key_has_lease(broker, &broker->peers[i]->key, &job->id);

@@ -76,7 +76,8 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
 {
     static const char *const states[] = {"", "running", "done", "cancelled", "diverged", "failed"};
     const enum gm_job_state state = gm_broker_job_shown_state(job);
-    const uint32_t step = gm_broker_job_progress(job);
+    const uint32_t step =
+        gm_broker_job_progress(job) - gm_broker_loss_curve_empty_rounds(job, &(uint32_t){0});
     const uint32_t steps = job->loaded ? job->recipe.step_count : 0;
     /* Running jobs come first, then the newest. */
     gm_row_begin(row, states[state],

@@ -31,7 +31,7 @@ void gm_cli_weights_print(const gradmill_record *fetched, bool json, bool with_a
             "step replicas inner_steps params doubtful_steps single_steps disputes disputed_steps "
             "second_key assurance confirmed_steps trusted_steps unrecorded_steps "
             "loss_validation best_step best_loss_validation loss_validation_first update_kept "
-            "unaudited unaudited_replays");
+            "unaudited unaudited_replays lost_rounds doubt_kept");
         gm_job_cost_print_fields(fetched);
         (void)printf("}\n");
         return;

@@ -153,7 +153,7 @@ static void job_print_json(const gradmill_record *job)
     gm_fields_print(job, "kept_until setback waits waiting needs_credits needs_owner nan_claimed "
                          "single_steps disputes disputed_steps second_key assurance "
                          "confirmed_steps trusted_steps unrecorded_steps working real_tokens_per_s "
-                         "unaudited unaudited_replays");
+                         "unaudited unaudited_replays lost_rounds usable");
     (void)printf("}\n");
 }
 

@@ -10,11 +10,14 @@ import gradmill
 import pytest
 from conftest import until
 from gradmill.server import _chat, _jobs, _trainers
+from gradmill.server._errors import ApiError
 from gradmill.server._journal import Journal
 from gradmill.server._requests import JobRequest
 from gradmill.server._store import EVENT, FILE, JOB, Store
 
 DONE = {"job": "j", "state": "done", "cost": "2", "doubtful_steps": 0, "rechecking": False}
+DONE |= {"usable": True}
+DOUBTFUL = DONE | {"doubtful_steps": 2, "usable": False}
 OPTIONS = SimpleNamespace(
     models={"tiny": "tiny"}, broker="", key=None, max_budget=Decimal(1), device={}, job_version=3
 )
@@ -105,6 +108,38 @@ def test_doubt_is_passed_on_and_ends_with_a_recheck(rig, bought):
     assert rig.store.get(FILE, now["result_files"][0]).public["bytes"] == 3
     for id in (early, late):
         assert rig.store.get(JOB, id).public["gradmill"]["doubtful_steps"] == 2
+        with pytest.raises(ApiError, match="proved wrong"):
+            Journal(rig.store, id).usable_check()
+
+
+def is_served(rig, job):
+    try:
+        return rig.jobs.usable_path(rig.jobs.model(job["fine_tuned_model"])).is_dir()
+    except ApiError as refusal:
+        assert refusal.fields["code"] == "doubtful_weights"
+        return False
+
+
+def test_a_job_with_doubtful_weights_fails(rig, bought):
+    bought.wait.side_effect = gradmill.Error("the weights are doubtful", "UNTRUSTED", DOUBTFUL)
+    job = rig.end(rig.create())
+    assert (job["status"], job["error"]["code"]) == ("failed", "doubtful_weights")
+    assert job["fine_tuned_model"] is None and not job["result_files"]
+
+
+def test_a_later_doubt_withholds_a_model_and_its_heirs_until_it_is_kept(rig, bought):
+    first = rig.end(rig.create())
+    heir = rig.end(rig.create(first["fine_tuned_model"]))
+    rig.store.update(heir["id"], {}, forgotten=True)  # The mock has one status for all jobs.
+    assert is_served(rig, first) and is_served(rig, heir)
+    bought.status.return_value = DOUBTFUL
+    until(lambda: not is_served(rig, first))
+    with pytest.raises(ApiError, match="in doubt"):
+        rig.create(first["fine_tuned_model"])
+    with pytest.raises(ApiError, match=first["id"]):
+        Journal(rig.store, heir["id"]).usable_check()
+    bought.status.return_value = DOUBTFUL | {"usable": True}
+    until(lambda: is_served(rig, first) and is_served(rig, heir))
 
 
 def test_retrieve_does_not_wait_for_an_absent_broker(rig, bought):
