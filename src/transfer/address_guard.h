@@ -12,8 +12,8 @@
 /* Returns whether an address is this machine's own, or reachable only from its local network. */
 bool gm_address_guard_is_local(const struct gm_ip *address);
 /* Returns whether a worker may contact the address. Loopback and private addresses are allowed only
-   if the broker has such an address too. Link-local ones never are, since clouds serve a machine's
-   credentials there. */
+   if the broker has such an address too. Link-local ones and those of the clouds' metadata services
+   never are, since a machine's credentials are served there. */
 bool gm_address_guard_allows(const struct gm_ip *address, bool broker_is_near);
 
 /* Like gm_address_guard_allows, for a URL that a proxy will fetch. The proxy may resolve names

@@ -210,3 +210,57 @@ Test(bypass, near_is_what_only_the_own_network_reaches)
     local_address_expect("169.254.1.1", true, false);
     local_address_expect("fe80::1", true, false);
 }
+
+/* These tests only classify addresses, and contact none. */
+Test(bypass, no_broker_may_name_a_metadata_service_in_any_spelling)
+{
+    static const uint8_t services[][4] = {{169, 254, 169, 254},
+                                          {100, 100, 100, 200},
+                                          {100, 96, 0, 96},
+                                          {168, 63, 129, 16},
+                                          {192, 0, 0, 192}};
+    static const char *const prefixes[] = {
+        "", "::", "::ffff:", "::ffff:0:", "64:ff9b::", "64:ff9b:1::"};
+    static const char *const others[] = {"fd00:ec2::254",
+                                         "FD00:0EC2:0:0:0:0:0:0254",
+                                         "fd00:ec2::23",
+                                         "fd20:ce::254",
+                                         "fd00:c1::a9fe:a9fe",
+                                         "fd00:a9fe:a9fe::1",
+                                         "fd00:42::42",
+                                         "2002:a83f:8110::1",
+                                         "2001:0:1:2:3:4:57c0:7eef",
+                                         "64:ff9b:1:a83f:81:1000::",
+                                         "64:ff9b:1:a8:3f:8110::",
+                                         "64:ff9b:1:0:a8:3f81:1000:0"};
+    static const char *const far[] = {"168.63.129.17", "64:ff9b::192.0.2.1", "64:ff9b:1::192.0.2.1",
+                                      "2002:c000:201::1"};
+    for (size_t i = 0; i < sizeof services / sizeof *services; i++) {
+        for (size_t j = 0; j < sizeof prefixes / sizeof *prefixes; j++) {
+            char text[64];
+            (void)snprintf(text, sizeof text, "%s%d.%d.%d.%d", prefixes[j], services[i][0],
+                           services[i][1], services[i][2], services[i][3]);
+            local_address_expect(text, true, false);
+        }
+    }
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        local_address_expect(others[i], true, false);
+    for (size_t i = 0; i < sizeof far / sizeof *far; i++)
+        local_address_expect(far[i], false, true);
+    local_address_expect("100.100.100.201", true, true);
+}
+
+Test(bypass, a_numeric_host_has_four_decimal_bytes)
+{
+    static const char *const odd[] = {"http://3221225985/", "http://0xC0000201/",
+                                      "http://192.0.513/",  "http://0300.0.2.1/",
+                                      "http://192.0.2.1./", "http://192.0.2.0x1/"};
+    static const char *const plain[] = {"http://192.0.2.1/",          "http://[2001:db8::1]/",
+                                        "http://[::ffff:192.0.2.1]/", "https://s3.example/",
+                                        "https://1.example./",        "http://3s/"};
+    char host[GM_ADDRESS_CHARS];
+    for (size_t i = 0; i < sizeof odd / sizeof *odd; i++)
+        cr_assert_not(gm_address_guard_host_parse(odd[i], host), "%s", odd[i]);
+    for (size_t i = 0; i < sizeof plain / sizeof *plain; i++)
+        cr_assert(gm_address_guard_host_parse(plain[i], host), "%s", plain[i]);
+}
