@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/entries_move.h"
 #include "base/os/windows/native.h"
 
 enum { ASIDE_LETTERS = 12 };
@@ -185,16 +186,6 @@ static DWORD name_change(const char *from, const char *to)
     return code;
 }
 
-static DWORD entry_move(const char *from, const char *to, const char *name)
-{
-    char *old = gm_path_join(from, name), *fresh = gm_path_join(to, name);
-    const DWORD code =
-        old != NULL && fresh != NULL ? name_change(old, fresh) : ERROR_NOT_ENOUGH_MEMORY;
-    gm_mem_free(fresh);
-    gm_mem_free(old);
-    return code;
-}
-
 /* Waits until no other program locks any entry, so that the move does not stall halfway. */
 static DWORD entries_await_unlocked(const char *folder, const struct gm_names *names)
 {
@@ -216,24 +207,18 @@ DWORD gm_folder_move_by_entries(const char *from, const char *to)
     struct gm_error why = {.os_code = ERROR_SUCCESS};
     struct gm_file_info info;
     struct gm_names names = {0};
-    size_t moved = 0;
     const bool listed =
         gm_path_info(from, &info, &why) == GM_OK && gm_dir_list(from, &names, &why) == GM_OK;
     DWORD code = listed ? entries_await_unlocked(from, &names) : (DWORD)why.os_code;
     const bool made = code == ERROR_SUCCESS && gm_dir_create(to, info.mode, &why) == GM_OK;
     if (code == ERROR_SUCCESS && !made)
         code = (DWORD)why.os_code;
-    while (code == ERROR_SUCCESS && moved < names.count) {
-        code = entry_move(from, to, names.names[moved]);
-        moved += code == ERROR_SUCCESS;
-    }
     if (code == ERROR_SUCCESS)
-        code = name_remove(from, true);
-    if (code != ERROR_SUCCESS && made) {
-        while (moved > 0)
-            (void)entry_move(to, from, names.names[--moved]);
+        code = gm_entries_move(from, to, &names, name_change);
+    if (code == ERROR_SUCCESS && (code = name_remove(from, true)) != ERROR_SUCCESS)
+        (void)!gm_entries_move(to, from, &names, name_change);
+    if (code != ERROR_SUCCESS && made)
         (void)name_remove(to, true);
-    }
     gm_names_fini(&names);
     return code;
 }
