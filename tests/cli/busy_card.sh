@@ -25,7 +25,7 @@ expect 0 . key new broker.key
 "$gradmill" broker --key broker.key --house worker.key.pub --listen tcp://127.0.0.1:0 --dir broker >broker.log 2>&1 &
 broker=$!
 trap 'kill $broker 2>/dev/null; wait; rm -rf "$folder"' EXIT
-until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\) (.*/\1/p' broker.log | head -n 1) && [ "$port" ]; do
+until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\)$/\1/p' broker.log | head -n 1) && [ "$port" ]; do
     kill -0 $broker 2>/dev/null || { cat broker.log; fail "the broker does not start"; }
     sleep 0.1
 done

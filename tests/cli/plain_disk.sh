@@ -20,7 +20,7 @@ expect 4 'exists' key new me.key
 : >broker.log
 "$gradmill" broker --key broker.key --house house.key.pub --listen tcp://127.0.0.1:0 --dir broker >broker.log 2>&1 &
 running=$!
-until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\) (.*/\1/p' broker.log | head -n 1) && [ "$port" ]; do
+until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\)$/\1/p' broker.log | head -n 1) && [ "$port" ]; do
     kill -0 $running 2>/dev/null || { cat broker.log; fail "the broker does not start"; }
 done
 at="--broker tcp://127.0.0.1:$port --broker-key broker.key.pub"

@@ -12,7 +12,7 @@ market_start() {
     "$gradmill" broker --key keys/broker.key --house keys/house.key.pub --listen tcp://127.0.0.1:0 \
         --dir broker >broker.log 2>&1 &
     running=$!
-    until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\) (.*/\1/p' broker.log | head -n 1) && [ "$port" ]; do
+    until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\)$/\1/p' broker.log | head -n 1) && [ "$port" ]; do
         kill -0 $running 2>/dev/null || { cat broker.log; fail "the stored broker does not start"; }
         sleep 0.02
     done
