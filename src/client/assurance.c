@@ -10,6 +10,8 @@ const char *gm_assurance_text(const struct gm_job_view *view, char out[static GM
     out[0] = '\0';
     if (view->shortfall[0] != '\0')
         gm_text_append(out, GM_ASSURANCE_CHARS, "Not all sites took part: %s.\n", view->shortfall);
+    if (gm_job_view_has(view, GM_REASON_WEIGHTS_WRONG))
+        gm_text_append(out, GM_ASSURANCE_CHARS, "A recheck has proved the latest weights wrong.\n");
     if (strcmp(view->profile, gm_profile_name(GM_PROFILE_FAST)) == 0 ||
         strcmp(view->profile, gm_profile_name(GM_PROFILE_PRIVATE)) == 0)
         return out;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "client/order.h"
 
 enum gm_status gm_market_job_recheck_request(struct gm_market *market,
@@ -14,7 +15,7 @@ enum gm_status gm_market_job_recheck_request(struct gm_market *market,
     struct gm_job_view view;
     GM_TRY(gm_job_view_get(market, id, &view, err));
     *needed =
-        view.doubtful_steps > 0 || ((view.contestable || view.disputed_steps > 0) && !choice->keep);
+        view.doubtful_steps > 0 || view.disputed_steps > 0 || (view.contestable && !choice->keep);
     if (!*needed)
         return GM_OK;
     request.budget = (struct gm_msg_budget){
@@ -60,4 +61,15 @@ enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error
                         "the weights are doubtful: they depend on unverified results of a key that "
                         "cheated or was contradicted; %s",
                         remedy_text(view));
+}
+
+enum gm_status gm_job_view_usable(const struct gm_job_view *view, uint64_t step,
+                                  struct gm_error *err)
+{
+    if (step <= view->sound_steps || view->doubt_kept || gm_job_view_clean(view, err) == GM_OK)
+        return GM_OK;
+    if (err != NULL)
+        gm_text_append(err->text, sizeof err->text,
+                       "; gradmill recheck --keep accepts the weights as they are");
+    return GM_UNTRUSTED;
 }

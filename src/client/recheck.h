@@ -10,7 +10,7 @@ struct gm_recheck_order {
     bool keep;        /* Keep the weights without recomputing them; they stay marked as doubtful. */
     uint64_t budget_nano; /* the most to spend, or 0 for as much as the recheck can need */
 };
-/* Sends the buyer's choice to the broker. If no step of the job is doubtful, nothing is requested
+/* Sends the buyer's choice to the broker. If no step is doubtful or disputed, nothing is requested
    and *needed is false. */
 enum gm_status gm_market_job_recheck_request(struct gm_market *market,
                                              const uint8_t id[static GM_ID_BYTES],
@@ -19,5 +19,10 @@ enum gm_status gm_market_job_recheck_request(struct gm_market *market,
 
 /* Returns GM_UNTRUSTED, with the broker's reason, if the job's weights are doubtful or disputed. */
 enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error *err) GM_MUST_USE;
+/* Decides whether the weights after `step` may be delivered, where UINT64_MAX stands for the
+   latest. They may if they precede every doubtful and disputed step, or if the buyer has chosen to
+   keep them in view of what is known now. Otherwise it returns GM_UNTRUSTED. */
+enum gm_status gm_job_view_usable(const struct gm_job_view *view, uint64_t step,
+                                  struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -196,8 +196,10 @@ static enum gm_status partial_download_finish(struct download *download, const c
     if (download->next < download->weights.count)
         GM_TRY(tensors_fetch(download, err));
     enum gm_status status = gm_file_sync(download->file, err);
-    if (status == GM_OK)
+    if (status == GM_OK) {
+        GM_TRY(download->weights.approve(download->weights.approve_ctx, err));
         status = gm_path_rename(download->part, path, err);
+    }
     GM_TRY(gm_error_reword(err, status, path, "cannot write"));
     return gm_path_name_sync(path, err);
 }
@@ -219,14 +221,30 @@ static enum gm_status part_lock(struct download *download, struct gm_error *err)
     return GM_OK;
 }
 
+static enum gm_status part_name(const char *path, char out[static GM_PATH_MAX],
+                                struct gm_error *err)
+{
+    return snprintf(out, GM_PATH_MAX, "%s.part", path) < GM_PATH_MAX
+               ? GM_OK
+               : gm_error_set(err, GM_LIMIT, "%s: the path is too long", path);
+}
+
+enum gm_status gm_weights_file_withdraw(const char *path, struct gm_error *err)
+{
+    char part[GM_PATH_MAX];
+    GM_TRY(part_name(path, part, err));
+    return gm_path_rename(path, part, err);
+}
+
 static enum gm_status file_fetch(struct download *download, const char *path, struct gm_error *err)
 {
-    if (snprintf(download->part, sizeof download->part, "%s.part", path) >= GM_PATH_MAX)
-        return gm_error_set(err, GM_LIMIT, "%s: the path is too long", path);
+    GM_TRY(part_name(path, download->part, err));
     GM_TRY(header_make(download, err));
     const bool complete = is_complete(download, path);
     GM_TRY(part_lock(download, err));
-    const enum gm_status status = complete ? GM_OK : partial_download_finish(download, path, err);
+    const enum gm_status status =
+        complete ? download->weights.approve(download->weights.approve_ctx, err)
+                 : partial_download_finish(download, path, err);
     const bool resumable =
         status == GM_CANCELLED || status == GM_NO_SPACE || gm_retry_is_passing(status);
     if (complete || (status != GM_OK && (!resumable || download->next == 0)))

@@ -12,11 +12,16 @@ struct gm_weights_list {
     uint32_t count;
     const struct gm_input *inputs; /* names and shapes, sorted by name */
     const struct gm_hash *roots;
+    /* This is asked when all tensors are there. If it fails, the file does not get its name. */
+    enum gm_status (*approve)(void *ctx, struct gm_error *err);
+    void *approve_ctx;
 };
 
 /* Downloads the weights to `path`, unless the file has them already. Returns GM_EXISTS if another
    fetch is writing the file. */
 enum gm_status gm_weights_file_fetch(struct gm_market *market, struct gm_weights_list weights,
                                      const char *path, struct gm_error *err) GM_MUST_USE;
+/* Turns a downloaded file back into PATH.part, so that nothing loads it as a model. */
+enum gm_status gm_weights_file_withdraw(const char *path, struct gm_error *err) GM_MUST_USE;
 
 #endif

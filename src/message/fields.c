@@ -203,6 +203,9 @@ static const struct gm_field job_info_fields[] = {ID(job_info, job),
                                                   U64(job_info, unreached.known),
                                                   U64(job_info, unreached.ppm),
                                                   U64(job_info, unreached.replay_ppm),
+                                                  U64(job_info, sound_steps),
+                                                  U64(job_info, doubt_kept),
+                                                  U64(job_info, lost_rounds),
                                                   END};
 static const struct gm_field job_list_fields[] = {TEXT(job_list, match), U64(job_list, running),
                                                   U64(job_list, own), END};

@@ -115,6 +115,9 @@ struct gm_msg_job_info {
     uint64_t working;  /* This many workers hold a lease of the job. */
     uint64_t real_ppm; /* This share of the tokens is not padding, as in SUBMIT. */
     struct gm_unreached unreached;
+    uint64_t sound_steps; /* This many steps precede the first doubtful or disputed one. */
+    uint64_t doubt_kept;  /* This is 1 if the buyer has chosen to keep the weights as they are. */
+    uint64_t lost_rounds; /* This many rounds of a federated job in `step` have trained nothing. */
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Returns whether the text is the job's name or a prefix of its id in hex. An empty text never
@@ -195,6 +198,9 @@ struct gm_msg_curve_ask {
     uint8_t job[GM_ID_BYTES];
     uint64_t first; /* The loss curve is wanted from this step on. */
 };
+/* A federated job has no training loss. This NaN in its place marks a round that trained nothing,
+   so the mark is stored, undone and moved with the curve. */
+#define GM_LOSS_LOST_ROUND (UINT32_MAX - 1)
 struct gm_msg_curve {
     /* Each step from the requested one on, as many as fit, has its mean loss and the validation
        loss before it. Both are little-endian f32, and NaN where there is none. */

@@ -172,7 +172,7 @@ static void checks_print(FILE *out, const struct gm_job_checks *checks)
     gm_assurance_print(out, "keys        ", gm_assurance_text(&checks->view, assurance));
     gm_plain_print(out, "job         %s, %s, %s %llu of %llu\n", checks->view.name,
                    gm_job_state_name(checks->view.state), gm_job_view_unit(&checks->view),
-                   (unsigned long long)checks->view.step,
+                   (unsigned long long)gm_job_view_trained_steps(&checks->view),
                    (unsigned long long)checks->view.step_count);
     if (segments)
         segments_print(out, &checks->view, audit);

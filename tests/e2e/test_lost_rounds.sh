@@ -8,7 +8,9 @@ market_open "$1"
 
 echo '{ "model_type": "gradmill-mlp", "inputs": 1, "hidden": [4], "outputs": 2 }' >"$dir/config.json"
 awk 'BEGIN { print "person,x,target"; for (i = 0; i < 200; i++) print i "," i "," (i > 100) }' >"$dir/table.csv"
-echo '{ "epsilon": 4, "delta": 1e-5, "steps": 1, "classes": 2, "columns": { "x": [0, 200] } }' >"$dir/policy.json"
+cat >"$dir/policy.json" <<END
+{ "buyers": ["$(key_hex requester)"], "epsilon": 4, "delta": 1e-5, "steps": 1, "classes": 2, "columns": { "x": [0, 200] } }
+END
 card=$("$gradmill" data add table "$dir/table.csv" --policy "$dir/policy.json" --dir "$dir/site1" --json | text_field card)
 cat >"$dir/job.json" <<END
 { "version": 3, "name": "short", "model": { "config": "config.json" }, "data": { "kind": "private", "sets": [ "$card" ] },

@@ -43,3 +43,11 @@ def no_credits(account: dict[str, Any], need: str = "") -> ApiError:
         f"To get credits: {account.get('credits_help') or 'ask its operator.'}"
     )
     return ApiError(402, "insufficient_quota", message.strip())
+
+
+def doubtful(job: str) -> ApiError:
+    message = (
+        f"The weights of {job} are in doubt, because a worker has cheated or was contradicted. "
+        "The operator can recompute them with `gradmill recheck`, or accept them with --keep."
+    )
+    return ApiError(409, "doubtful_weights", message)

@@ -10,6 +10,7 @@ import threading
 import time
 from pathlib import Path
 
+from ._errors import ApiError, doubtful
 from ._store import CHECKPOINT, EVENT, FILE, JOB, MODEL, Record, Row, Store, new_id
 from ._terms import in_request
 
@@ -68,6 +69,19 @@ class Journal:
                 Journal(self._store, later["id"]).doubt(
                     inherited=max(before, 1) if replaced else total
                 )
+
+    def usable_check(self) -> None:
+        """Refuses weights that the broker withholds, or that started from such or replaced ones."""
+        private = self.row().private
+        parent = Journal(self._store, private["parent"]) if private.get("parent") else None
+        if not private.get("usable", True):
+            raise doubtful(self.id)
+        if parent is not None:
+            params = parent.row().public["gradmill"].get("params")
+            if private["parent_params"] not in (None, params):
+                message = f"{self.id} started from weights that proved wrong. Create it again."
+                raise ApiError(409, "doubtful_weights", message)
+            parent.usable_check()
 
     def reworded(self, text: str) -> str:
         """Rewords a message to name the request's fields instead of the server's files."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shutil
-from pathlib import Path
 from typing import Annotated, Literal
 
 from fastapi import APIRouter, Form, Header, Query, Request, UploadFile
@@ -31,7 +30,7 @@ def _suffix(filename: str) -> str:
     return found[1] if found else ".jsonl"
 
 
-def file_routes(store: Store, options: Options) -> APIRouter:
+def file_routes(store: Store, options: Options, jobs: Jobs) -> APIRouter:
     router = APIRouter(prefix="/v1/files")
 
     @router.post("")
@@ -75,8 +74,10 @@ def file_routes(store: Store, options: Options) -> APIRouter:
 
     @router.get("/{id}/content")
     def content(id: str) -> Response:
-        shown, private = store.get(FILE, id)
+        shown, private = row = store.get(FILE, id)
         path = store.folder / private["path"]
+        if path.suffix == ".safetensors":
+            path = jobs.usable_path(row)
         return FileResponse(path, media_type="application/octet-stream", filename=shown["filename"])
 
     @router.delete("/{id}")
@@ -140,7 +141,7 @@ def model_routes(store: Store, options: Options, jobs: Jobs, chat: Chat) -> APIR
     def source(name: str) -> str:
         if name in bases:
             return options.models[name]
-        return str(store.folder / Path(jobs.model(name).private["path"]))
+        return str(jobs.usable_path(jobs.model(name)))
 
     @router.get("/models")
     def models() -> Record:

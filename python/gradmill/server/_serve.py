@@ -63,7 +63,7 @@ def _app(store: Store, options: Options) -> FastAPI:
         await run_in_threadpool(jobs.close)
 
     app = FastAPI(lifespan=lifespan, openapi_url=None, redirect_slashes=False)
-    app.include_router(file_routes(store, options))
+    app.include_router(file_routes(store, options, jobs))
     app.include_router(job_routes(store, jobs))
     app.include_router(model_routes(store, options, jobs, chat))
     for kind in (HTTPException, RequestValidationError, Exception):

@@ -45,8 +45,11 @@ static bool tasks_left(const struct gm_broker_job *job)
 static enum gm_status job_finish(struct gm_broker *broker, struct gm_broker_job *job)
 {
     uint32_t last;
-    if (job->step > 0 && gm_broker_loss_curve_empty_rounds(job, &last) == job->step)
-        return gm_broker_job_end(broker, job, GM_JOB_FAILED, "nothing was trained");
+    const uint32_t lost = gm_broker_loss_curve_empty_rounds(job, &last);
+    if (lost > 0 && (lost == job->step || job->federation.needs_all_rounds))
+        return gm_broker_job_end(broker, job, GM_JOB_FAILED,
+                                 lost == job->step ? "nothing was trained"
+                                                   : "not all rounds were trained");
     const bool early = gm_broker_job_head(job) < job->recipe.step_count;
     const char *text = !early ? "done"
                        : job->recipe.fed

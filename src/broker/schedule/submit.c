@@ -194,6 +194,7 @@ static enum gm_status job_start(struct gm_broker *broker, struct gm_broker_job *
     const struct gm_broker_job *failed = failed_find(broker, job);
     job->begun_mono_ms = job->step_mono_ms = broker->event->now.mono_ms;
     job->submitted_unix_ms = broker->event->now.unix_ms;
+    job->federation.needs_all_rounds = job->recipe.site_count > 0;
     job->touched = true;
     if (move->state.size_bytes != 0)
         return job_take_over(broker, job, move);

@@ -132,6 +132,13 @@ enum gm_broker_closing {
     GM_BROKER_CLOSING_FOR_DISPUTES = 2, /* Only disputes between workers are left to decide. */
 };
 
+/* What is held against a job's weights. */
+struct gm_broker_suspicion {
+    uint64_t doubtful_steps, disputed_steps;
+    uint64_t sound_steps; /* This many steps precede the first of those. */
+    uint64_t wrong;       /* 1 if a recheck has proved the weights wrong. */
+};
+
 /* How a job recomputes the steps that used a cheater's unverified results (jobs/recheck.h). */
 struct gm_broker_recheck {
     /* The final enum gm_job_state of a job that has ended but still runs, or 0. */
@@ -143,6 +150,9 @@ struct gm_broker_recheck {
     uint64_t replaced; /* 1 if the job's weights have changed after it had ended. */
     /* The cheater who caused the latest recheck, and whose stake pays for it. */
     struct gm_key_public liar;
+    /* What the buyer accepted when it chose to keep the weights, or all zeros. `choice` does not
+       show that, since it also covers later doubts, and a restore may set it. */
+    struct gm_broker_suspicion kept;
 };
 
 /* What a job has lost because the broker was restored from backups (broker/restore.h). */
@@ -188,6 +198,9 @@ struct gm_broker_federation {
     uint32_t away_count;
     /* A bit for each site that has missed a round. It may be empty. */
     struct gm_broker_text missed;
+    /* The job fails if it loses any round. A job that was stored without this term fails only if it
+       loses all. */
+    bool needs_all_rounds;
     uint64_t *seen_mono_ms;    /* When each site last asked for work, or 0 if it never did. */
     bool quorate;              /* Enough sites are connected for a round to begin. */
     uint64_t gathered_mono_ms; /* When the round last had to wait for enough sites. */

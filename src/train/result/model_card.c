@@ -465,12 +465,12 @@ static void privacy_section_put(struct card *card, const struct gm_run_facts *ru
         "show` at the site gives the epsilon that all jobs have spent. The guarantee does not "
         "cover the starting weights or the validation data, and does not make the model "
         "anonymous.\n\n");
-    const uint64_t noisy_steps = run->step * gm_u64_max(recipe->local.count, 1);
+    const uint64_t noisy = (run->step + run->lost_rounds) * gm_u64_max(recipe->local.count, 1);
     card_printf(
         card,
         "- Sites: %u\n- Noisy steps at each site: at most %llu\n"
         "- Expected people in a site's step: %u\n- Clipping norm: %g\n- Secure aggregation: %s\n",
-        recipe->site_count, (unsigned long long)noisy_steps,
+        recipe->site_count, (unsigned long long)noisy,
         recipe->samples_per_step / recipe->site_count, (double)recipe->clip,
         recipe->keys != NULL ? "yes" : "no, so the broker saw each site's noisy updates");
 }

@@ -15,7 +15,8 @@ struct gm_run_facts {
     bool rewarded; /* set if a job that ran at a broker used GRPO */
     struct gm_hash job_hash, params;
     uint64_t step, step_count; /* The weights are those after `step` of `step_count` steps. */
-    struct gm_diloco diloco;   /* Under DiLoCo, `step` and `step_count` count rounds. */
+    uint64_t lost_rounds;    /* `step` leaves out these federated rounds, which trained nothing. */
+    struct gm_diloco diloco; /* Under DiLoCo, `step` and `step_count` count rounds. */
     float loss_first, loss_last, loss_validation; /* NAN if unknown */
     float loss_start; /* the validation loss before the first step, or NAN */
     /* the best evaluation; for GRPO, its loss is the negated validation reward */

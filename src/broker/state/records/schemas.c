@@ -123,6 +123,14 @@ static bool job_had_segments(const void *record)
     return !gm_schema_is_zero(segmenting_fields, record);
 }
 
+static const struct gm_schema_field kept_doubt_fields[] = {
+    JOB(0, recheck.kept.doubtful_steps, UINT),
+    JOB(1, recheck.kept.disputed_steps, UINT),
+    JOB(2, recheck.kept.sound_steps, UINT),
+    JOB(3, recheck.kept.wrong, UINT, .max = 1),
+    GM_SCHEMA_END,
+};
+
 static const struct gm_schema_field unreached_fields[] = {
     JOB(0, unreached.ppm, UINT, .max = GM_PPM),
     GM_SCHEMA_END,
@@ -169,6 +177,8 @@ const struct gm_schema_field gm_broker_job_fields[] = {
     JOB(43, base_name, STRING, .optional = true),
     GM_SCHEMA_GROUP(44, "unreached", unreached_fields, .flag = OF_JOB(surveyed)),
     JOB(45, zero_audits, UINT, .optional = true),
+    GM_SCHEMA_GROUP(46, "kept_doubt", kept_doubt_fields, .optional = true),
+    JOB(47, federation.needs_all_rounds, BIT, .optional = true),
     GM_SCHEMA_END,
 };
 

@@ -88,6 +88,17 @@ bool gm_broker_step_is_trusted(const struct gm_broker *broker, const struct gm_b
     return false;
 }
 
+uint32_t gm_broker_first_doubtful_step(const struct gm_broker *broker,
+                                       const struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->provenance_count; i++) {
+        const uint64_t steps = block_evaluate(broker, job, job->provenance[i]).doubtful;
+        if (steps != 0)
+            return job->provenance[i]->number * STEPS + (uint32_t)__builtin_ctzll(steps);
+    }
+    return gm_broker_job_head(job);
+}
+
 static struct gm_broker_assured verified_steps(const struct gm_broker_job *job, uint32_t first,
                                                struct gm_broker_standing_steps steps)
 {

@@ -23,5 +23,8 @@ struct gm_broker_assured {
 struct gm_broker_assured gm_broker_block_verified_steps(const struct gm_broker *broker,
                                                         const struct gm_broker_job *job,
                                                         const struct gm_broker_provenance *block);
+/* Returns the first step that gm_broker_assurance counts as doubtful, or else the job's newest. */
+uint32_t gm_broker_first_doubtful_step(const struct gm_broker *broker,
+                                       const struct gm_broker_job *job);
 
 #endif
