@@ -108,7 +108,7 @@ static const char no_requests[] =
     "account"
     " page"
     " curve explain offer proposed settled redeemed listing admitted supply share earnings load"
-    " tree piece put_have many echo base ";
+    " tree piece put_have many echo base unneeded ";
 
 static const struct row *row_find(enum gm_message_type type)
 {
