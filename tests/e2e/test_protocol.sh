@@ -2,6 +2,7 @@
 # Upgrades a market to another protocol number in the middle of a job. The second argument is the
 # program with a higher number. Refused workers must stay up and say why, and the job must end with
 # the weights of `train` once all have upgraded.
+# shellcheck disable=SC2119 # none of the arguments
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
