@@ -220,9 +220,9 @@ Test(credits, a_budget_is_never_overdrawn)
     cr_assert_eq(budget(&story, GM_DESK_REQUESTER, init + task * 5 / 2, 9)->type, GM_MESSAGE_OK);
     cr_assert_eq(gm_desk_work(desk, GM_DESK_HOUSE, &story.lab, 255), GM_VERDICT_ACCEPTED);
     /* The budget covers two tasks, and a cancellation must lose no credits. */
-    for (uint8_t request = 1; request <= desk->config.leases_per_slot; request++)
-        cr_assert_eq(gm_desk_lease(desk, GM_DESK_WORKER, request)->type,
-                     request <= 2 ? GM_MESSAGE_LEASE : GM_MESSAGE_LEASE_NONE, "lease %d", request);
+    for (uint32_t request = 1; request <= desk->config.leases_per_slot; request++)
+        cr_assert_eq(gm_desk_lease(desk, GM_DESK_WORKER, (uint8_t)request)->type,
+                     request <= 2 ? GM_MESSAGE_LEASE : GM_MESSAGE_LEASE_NONE, "lease %u", request);
     struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
     memcpy(cancel.cancel.job, story.job, GM_ID_BYTES);
     cr_assert_eq(gm_desk_ask(desk, GM_DESK_REQUESTER, &cancel)->type, GM_MESSAGE_OK);
