@@ -398,7 +398,9 @@ def test_the_model_is_left_as_it_was_and_the_export_repeats():
     assert all(parameter.grad is None for parameter in model.parameters())
     files = {path.name: path.read_bytes() for path in first.iterdir()}
     assert files == {path.name: path.read_bytes() for path in second.iterdir()}
-    assert len({path.stat().st_mode for path in first.iterdir()}) == 1
+    shared = {path.stat().st_mode for path in first.iterdir() if path.suffix != ".npy"}
+    assert len(shared) == 1
+    assert {path.stat().st_mode & 0o777 for path in first.glob("*.npy")} == {0o600}
 
 
 def test_a_folder_is_replaced_only_on_request():
