@@ -22,7 +22,7 @@ enum gm_reason {
     GM_REASON_NOT_PULLED = 5,      /* a model of the Hub is not on this machine */
     GM_REASON_DISK_FULL = 6,       /* a disk is full, as opposed to a limit that somebody has set */
     GM_REASON_NO_JOB = 7,          /* this partition does not know the job */
-    /* Of a job, which may have several. */
+    /* The following reasons describe a job, which may have several at once. */
     GM_REASON_WAITS = 8,         /* for one of the next three, or for workers */
     GM_REASON_NEEDS_CREDITS = 9, /* also of a request that the balance does not cover */
     GM_REASON_PRICE_TOO_HIGH = 10,

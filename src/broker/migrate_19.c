@@ -70,8 +70,8 @@ static enum gm_status pair_replace(struct gm_broker *broker, struct gm_entry *en
     return status;
 }
 
-/* Of the two shares of work that audits could not reach, only the first applies to today's
-   audits. */
+/* An older job record has two shares of work that audits cannot reach, and only the first applies
+   to today's audits. */
 static enum gm_status job_rewrite(struct gm_broker *broker, struct gm_entry *entry,
                                   struct gm_error *err)
 {

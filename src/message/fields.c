@@ -22,7 +22,7 @@
 enum {
     TOKEN_MAX = 4096,
     CONTENT_MAX = GM_WIRE_CONTROL_BYTES_MAX - TOKEN_MAX, /* what else a control message holds */
-    LONG_MAX = 1 << 20,                                  /* of tasks and lists of roots */
+    LONG_MAX = 1 << 20, /* A task or a list of roots may have this many bytes. */
 };
 
 static const struct gm_field error_fields[] = {U64(error, status), TEXT(error, text),

@@ -34,7 +34,7 @@ struct gm_request {
     struct gm_inbound *inbound;
     uint64_t session;
     struct gm_key_public peer;
-    uint64_t protocol; /* of its session; 0: none was named */
+    uint64_t protocol; /* The request's session named this number, or 0 if it named none. */
     struct gm_message message;
     uint64_t size_bytes; /* counted in open_bytes */
     uint8_t plain[];
@@ -184,7 +184,7 @@ static void request_accept(struct gm_request *request, struct gm_bytes plain, bo
     if (decoded && request->message.type == GM_MESSAGE_PROTOCOL)
         protocol_answer(request); /* however busy we are: a refusal would count for the session */
     else if (decoded && request->message.type == GM_MESSAGE_UNNUMBERED)
-        /* Its sender shows no error in this place, but it does for the request that follows. */
+        /* An unnumbered program hides an error here, but prints one for its next request. */
         gm_request_reply(request, &request->message);
     else if (request->protocol != gm_protocol)
         protocol_refuse(request);

@@ -32,7 +32,7 @@ struct gm_lab_options {
         second_first;     /* tensor25/2 before this shard, tensor24/2 from there on; 0: one alone */
     bool sites;           /* each shard's data stays with a worker */
     bool secure;          /* the same, and nobody sees its results */
-    uint32_t local_steps; /* of a site in a round; 0: 1 */
+    uint32_t local_steps; /* A site takes this many steps in a round, and 0 means 1. */
     uint32_t diverge_step; /* shard 0 of this step diverges; UINT32_MAX: none does */
 };
 

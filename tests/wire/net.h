@@ -23,7 +23,7 @@ struct net {
     struct gm_server *server;
     size_t connections_max;  /* from net_reopen on... */
     uint64_t open_bytes_max; /* (0: plenty) */
-    enum gm_rank rank;       /* that it gives to every request, unless that is GM_RANK_UNSAID */
+    enum gm_rank rank;       /* Every request gets this rank, unless it is GM_RANK_UNSAID. */
     const char *brokers;     /* ...too... */
     uint32_t desk, desks;    /* ...and these */
     pthread_mutex_t lock;    /* guards what follows */
