@@ -4,7 +4,7 @@ gm_library(NAME gm_broker FOLDER broker
     billing/anonymous.c
     billing/stake.c billing/budget.c billing/credits.c billing/history.c billing/income.c billing/ledger.c
     billing/pay.c billing/payout.c billing/price.c billing/request.c billing/settle.c billing/terms.c
-    devices/base_allowance.c devices/choice.c devices/clones.c devices/fit.c devices/groups.c devices/rate.c devices/second_key.c
+    devices/base_allowance.c devices/choice.c devices/clones.c devices/fit.c devices/groups.c devices/pairs.c devices/rate.c devices/second_key.c
     devices/disk_turns.c devices/failures.c devices/machines.c devices/presence.c devices/siblings.c devices/sites.c devices/uplink.c
     jobs/access.c jobs/ban.c jobs/blob_grants.c jobs/capacity_task.c jobs/checkpoints.c jobs/job.c jobs/job_end.c
     jobs/job_open.c jobs/kept_results.c jobs/lease.c jobs/loss_curve.c jobs/recheck.c jobs/segment_end.c
@@ -22,7 +22,7 @@ gm_library(NAME gm_broker FOLDER broker
     segment/grant.c segment/settle.c
     state/buyers.c state/decisions.c state/devices.c state/escrow.c state/job_index.c state/list.c state/mail.c
     state/members.c state/proven.c state/query.c state/reply.c state/table.c state/table_job.c state/tokens.c
-    state/absence.c state/trust.c state/uploads.c
+    state/absence.c state/trust.c state/vouch.c state/uploads.c
     state/checks/alarm.c state/drift.c state/checks/invariant.c
     state/records/codec.c state/mark.c state/records/record.c state/records/schemas.c
     state/segment/disputes.c state/segment/doubt.c state/segment/feeds.c state/segment/provenance.c

@@ -172,7 +172,7 @@ static enum gm_status uploaded_weights_await(struct feeding *f, uint32_t step,
         if (doubted && !told_doubt)
             gm_call_log(f->buyer->call, GM_LOG_WARN, "best/ has to wait: %s", doubt.text);
         else if (first)
-            progress_print(f, "waiting for the worker to upload these weights");
+            progress_print(f, "waiting for these weights to be uploaded and confirmed");
         told_doubt |= doubted;
         if (!doubted)
             GM_TRY(gm_feeder_halt(&f->feeder, step, answers, false, err));
@@ -361,7 +361,7 @@ static enum gm_status step_write(const struct feeding *f, const struct gm_fed_an
 }
 
 /* Writes the answers of the first `steps` steps. This is done for a cancelled job too, since it has
-   paid for them. */
+ * paid for them. */
 static enum gm_status steps_write(const struct feeding *f, uint64_t steps,
                                   struct gm_json_lines *out, struct gm_error *err)
 {
@@ -392,13 +392,19 @@ static enum gm_status answers_write(struct feeding *f, const struct gm_job_view 
     enum gm_status status =
         path != NULL ? gm_json_lines_open(&out, path, "{\"index\":", err) : gm_error_no_memory(err);
     if (status == GM_OK)
-        status = steps_write(f, view->step, &out, err);
+        status = steps_write(
+            f, view->twins ? view->stored_steps - view->withheld_steps : view->step, &out, err);
     if (status == GM_OK)
         progress_print(f, "%s has %llu answers", path, (unsigned long long)out.count);
-    if (status == GM_OK && view->single_steps != 0)
+    if (status == GM_OK && view->withheld_steps != 0)
+        gm_call_log(f->buyer->call, GM_LOG_WARN,
+                    "the answers of the last %llu step%s are withheld, since no second key has "
+                    "confirmed them",
+                    (unsigned long long)view->withheld_steps, view->withheld_steps == 1 ? "" : "s");
+    else if (status == GM_OK && view->single_steps != 0)
         gm_call_log(f->buyer->call, GM_LOG_WARN,
                     "only one untrusted key computed %llu of %llu steps, so their tokens were not "
-                    "checked; with \"verify\": {\"replicate\": 1}, all are",
+                    "checked; twins check all",
                     (unsigned long long)view->single_steps, (unsigned long long)view->step);
     gm_json_lines_close(&out);
     gm_mem_free(path);

@@ -206,7 +206,8 @@ static json_t *report_json(const struct gm_job_view *view, uint32_t step)
                      gm_text_json(gm_assurance_text(view, assurance)), "doubtful",
                      suspect && view->doubtful_steps > 0, "disputed",
                      suspect && view->disputed_steps > 0, "unconfirmed",
-                     view->single_steps != 0 || view->unrecorded_steps != 0 ||
+                     (view->withheld_steps == 0 ? view->single_steps : view->moved_steps) != 0 ||
+                         view->vouched_steps != 0 || view->unrecorded_steps != 0 ||
                          view->disputed_steps != 0 || view->second == GM_SECOND_EVEN);
 }
 
@@ -359,10 +360,11 @@ static void older_weights_warn(struct gm_call *call, const struct gm_job_view *b
 {
     if (step < before->step && before->doubtful_steps == 0)
         gm_call_log(call, GM_LOG_WARN,
-                    "the job is at %s %llu, but the weights after %llu are the latest that its "
-                    "workers have uploaded",
+                    "the job is at %s %llu, but the weights after %llu are the latest that %s",
                     gm_job_view_unit(before), (unsigned long long)before->step,
-                    (unsigned long long)step);
+                    (unsigned long long)step,
+                    before->withheld_steps > 0 ? "a second key has confirmed"
+                                               : "its workers have uploaded");
 }
 
 /* Downloads a full checkpoint, with all that another broker needs to resume the job. */

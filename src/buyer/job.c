@@ -333,12 +333,18 @@ static void cancel_outcome_await(struct gm_buyer *buyer, struct gm_job_view *vie
     struct gm_error doubt;
     if (gm_job_view_usable(view, UINT64_MAX, &doubt) != GM_OK)
         gm_call_log(buyer->call, GM_LOG_WARN, "%s", doubt.text);
-    if (view->second != GM_SECOND_NONE && view->single_steps != 0)
-        gm_call_log(buyer->call, GM_LOG_WARN,
-                    "the second key has not repeated %llu of the job's %llu %ss, so one key alone "
-                    "vouches for them",
-                    (unsigned long long)view->single_steps, (unsigned long long)view->step,
-                    gm_job_view_unit(view));
+    if (view->withheld_steps != 0)
+        gm_call_log(
+            buyer->call, GM_LOG_WARN,
+            "no second key has confirmed the last %llu of the job's %llu %ss, so they are withheld",
+            (unsigned long long)view->withheld_steps, (unsigned long long)view->stored_steps,
+            gm_job_view_unit(view));
+    else if (view->second != GM_SECOND_NONE && view->single_steps != 0)
+        gm_call_log(
+            buyer->call, GM_LOG_WARN,
+            "the second key has not repeated %llu of the job's %llu %ss, so they rest on one key",
+            (unsigned long long)view->single_steps, (unsigned long long)view->step,
+            gm_job_view_unit(view));
 }
 
 static enum gm_status cancel_send(struct gm_buyer *buyer, const struct gm_job_view *view,

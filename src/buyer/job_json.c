@@ -67,12 +67,13 @@ json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view)
 {
     char text[GM_ASSURANCE_CHARS];
     json_t *more = json_pack(
-        "{s:I, s:I, s:I, s:s?, s:o, s:I, s:I, s:I}", "single_steps", (json_int_t)view->single_steps,
-        "disputes", (json_int_t)view->disputes, "disputed_steps", (json_int_t)view->disputed_steps,
-        "second_key", gm_assurance_replica_choice_name(view), "assurance",
-        gm_text_json(gm_assurance_text(view, text)), "confirmed_steps",
+        "{s:I, s:I, s:I, s:s?, s:o, s:I, s:I, s:I, s:I, s:I}", "single_steps",
+        (json_int_t)view->single_steps, "disputes", (json_int_t)view->disputes, "disputed_steps",
+        (json_int_t)view->disputed_steps, "second_key", gm_assurance_replica_choice_name(view),
+        "assurance", gm_text_json(gm_assurance_text(view, text)), "confirmed_steps",
         (json_int_t)view->confirmed_steps, "trusted_steps", (json_int_t)view->trusted_steps,
-        "unrecorded_steps", (json_int_t)view->unrecorded_steps);
+        "unrecorded_steps", (json_int_t)view->unrecorded_steps, "vouched_steps",
+        (json_int_t)view->vouched_steps, "withheld_steps", (json_int_t)view->withheld_steps);
     if (json_object_update_new(object, more) == 0)
         return gm_unreached_json_add(object, &view->unreached);
     json_decref(object);

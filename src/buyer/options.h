@@ -17,7 +17,7 @@
     GM_BUDGET_OPTIONS,                                                                             \
     GM_WORKERS_OPTION,                                                                             \
     {"--second", "KEY",                                                                            \
-     "with \"replicate\": 1, the worker that computes every step again, such as your own card; "   \
+     "the worker that computes every step again, such as your own card; "   \
      "otherwise the broker draws one",                           \
      NULL},                                                                                        \
     {"--pay", "KEY",                                                                               \

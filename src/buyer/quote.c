@@ -61,7 +61,8 @@ static void device_notes_add(const struct gm_market_quote *quoted, struct notes 
              : quote->trusted_knows ? "has the memory for this job"
                                     : "is new enough for this job");
     else if (quote->lacks_second)
-        NOTE(notes, "Only one connected key can run this job, so it would wait for a second one.");
+        NOTE(notes, "Only one connected key can run this job, so it would wait for a second one%s.",
+             quoted->replicated ? ": " GM_TWIN_WAYS_OUT : "");
     else if (quote->seconds == 0)
         NOTE(notes, "The broker does not know the speed of all its devices yet.");
     if (gm_market_quote_replicate_note(quoted) != NULL)
@@ -180,8 +181,9 @@ static void replication_costs_write(FILE *out, const struct gm_market_quote *quo
 {
     static const char *const labels[] = {"one key ", "two keys"};
     static const char *const texts[] = {
-        "audits make skipping work unprofitable, but one forged step can install any weights",
-        "with \"verify\": {\"replicate\": 1}, nobody can forge a step without the second key"};
+        "with verify.replicate=0, audits make skipping work unprofitable, but one forged step can "
+        "install any weights",
+        "with twins, nobody can forge a step without the second key"};
     for (int twins = 0; quoted->checkable && twins <= 1; twins++) {
         const bool priced = quoted->terms.price != 0;
         (void)fprintf(

@@ -187,6 +187,7 @@ static const struct gm_estimate_device *trainer_find(const struct view *view)
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
         const bool established =
+            device->vouched ||
             (double)device->verified_flops >= GM_AUDIT_PROBATION * view->job->gradient_flops;
         const double rate =
             (double)device->flops_per_s * (device->trusted ? 0.5
@@ -240,7 +241,8 @@ static struct segments segments_simulate(const struct view *view,
     const struct gm_estimate_job *job = view->job;
     const double up_s = upload_s(view, trainer, job->sizes.state_bytes);
     const uint32_t rate_ppm = gm_estimate_audit_ppm(view, trainer);
-    double trust = (double)trainer->verified_flops / job->gradient_flops;
+    double trust = trainer->vouched ? GM_SEGMENT_STEPS_MAX
+                                    : (double)trainer->verified_flops / job->gradient_flops;
     struct segments all = {0, 0, 0};
     for (uint32_t first = job->first_step, steps; first < job->recipe.step_count; first += steps) {
         steps = gm_length_segment_steps(&(struct gm_length_facts){
@@ -278,10 +280,10 @@ static struct plan trainer_plan_estimate(const struct view *view,
     const struct gm_recipe *recipe = &job->recipe;
     const double flops = steps_remaining(job) * (double)job->sizes.cost.step_flops +
                          evaluations_remaining(job) * (double)job->sizes.cost.evaluate_flops;
-    const bool twins = recipe->replicate_ppm == GM_PPM;
+    const bool twins = gm_recipe_has_twins(recipe);
     const bool waits = twins || has_mandatory_replays(view);
     const bool checked =
-        !trainer->trusted && !twins && gm_estimate_replayer_find(view, trainer, 0) != NULL;
+        !is_vouched(trainer) && !twins && gm_estimate_replayer_find(view, trainer, 0) != NULL;
     const struct segments all = segments_simulate(view, trainer, checked);
     const double count =
         /* The first and the last segment are short, and do not count. */
@@ -294,7 +296,7 @@ static struct plan trainer_plan_estimate(const struct view *view,
     const struct gm_estimate_device *second =
         gm_estimate_replayer_find(view, trainer, has_mandatory_replays(view) ? 0 : flops / count);
     const double chance =
-        trainer->trusted || (second == NULL && !waits)
+        is_vouched(trainer) || (second == NULL && !waits)
             ? 0
             : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     const double replays = floor(count * chance + MEDIAN_OFFSET);
@@ -302,10 +304,10 @@ static struct plan trainer_plan_estimate(const struct view *view,
     struct plan plan = {.checks_flops =
                             replays * (flops - evaluating_flops) / count + evaluating_flops,
                         .spread_flops = (most - replays) * flops / count,
-                        .reserve_flops = (double)job->sizes.cost.step_flops,
+                        .reserve_flops = (double)job->sizes.cost.step_flops * (twins ? 2 : 1),
                         .seconds = base_download_s(view, trainer) + work_s,
                         .in_segments = true,
-                        .lacks_second = waits && !trainer->trusted && second == NULL};
+                        .lacks_second = waits && !is_vouched(trainer) && second == NULL};
     if (second != NULL && replays > 0 && twins)
         plan.seconds = fmax(plan.seconds,
                             base_download_s(view, second) + unhashed_steps_s(view, second, flops) /
@@ -325,7 +327,7 @@ static struct plan trainer_plan_estimate(const struct view *view,
 static struct plan segments_plan(const struct view *view, const struct gm_estimate_device *trainer)
 {
     const struct gm_recipe *recipe = &view->job->recipe;
-    const struct gm_estimate_device *twin = recipe->replicate_ppm == GM_PPM && !trainer->trusted
+    const struct gm_estimate_device *twin = gm_recipe_has_twins(recipe) && !is_vouched(trainer)
                                                 ? gm_estimate_replayer_find(view, trainer, 0)
                                                 : NULL;
     const double gain_max =
@@ -363,15 +365,16 @@ static struct plan plan_choose(const struct view *view)
     }
     /* Assume a trusted worker, since no job starts before one has connected. */
     capacity.has_trusted = true;
-    const enum gm_mode mode =
-        gm_mode_choose(&(struct gm_mode_facts){.recipe = &job->recipe,
-                                               .sizes = &job->sizes,
-                                               .capacity = &capacity,
-                                               .policy = view->market->segments,
-                                               .lease_ms = GM_MODE_LEASE_MS_DEFAULT,
-                                               .step = job->first_step});
-    return trainer != NULL && gm_mode_is_segments(mode) ? segments_plan(view, trainer)
-                                                        : gm_estimate_shards_plan(view);
+    const struct plan segments = trainer != NULL ? segments_plan(view, trainer) : (struct plan){0};
+    const enum gm_mode mode = gm_mode_choose(&(struct gm_mode_facts){
+        .recipe = &job->recipe,
+        .sizes = &job->sizes,
+        .capacity = &capacity,
+        .policy = view->market->segments,
+        .lease_ms = GM_MODE_LEASE_MS_DEFAULT,
+        .step = job->first_step,
+        .lacks_twin = segments.lacks_second && gm_recipe_has_twins(&job->recipe)});
+    return trainer != NULL && gm_mode_is_segments(mode) ? segments : gm_estimate_shards_plan(view);
 }
 
 /* ---- the quote ---- */
@@ -414,11 +417,13 @@ static struct plan fed_job_plan_estimate(const struct view *view)
        generated tokens. */
     own.replay_ppm -= job->owed_ppm;
     plan.checks_flops =
-        steps_remaining(job) * (gm_feed_verification_flops(&own, &job->sizes.cost.fed) +
-                                (double)job->sizes.cost.step_flops * job->owed_ppm / GM_PPM);
+        trainer != NULL && is_vouched(trainer) && gm_recipe_has_twins(&own)
+            ? 0
+            : steps_remaining(job) * (gm_feed_verification_flops(&own, &job->sizes.cost.fed) +
+                                      (double)job->sizes.cost.step_flops * job->owed_ppm / GM_PPM);
     plan.flops = steps_remaining(job) * (double)job->sizes.cost.step_flops + plan.checks_flops +
                  job->trusted_init_flops;
-    plan.reserve_flops = (double)job->sizes.cost.step_flops;
+    plan.reserve_flops = (double)job->sizes.cost.step_flops * (gm_recipe_has_twins(&own) ? 2 : 1);
     return plan;
 }
 

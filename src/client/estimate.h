@@ -59,7 +59,7 @@ struct gm_estimate_job gm_estimate_job_with_diloco(const struct gm_estimate_job 
 /* One device that is connected to the broker. The fields follow enum gm_supply_column. */
 struct gm_estimate_device {
     uint64_t owner;
-    bool trusted;
+    bool trusted, vouched;
     uint64_t profiles, memory_bytes, host_bytes, segment_bytes, price_min;
     uint64_t flops_per_s, up_bytes_per_s, verified_flops;
     /* The devices that can share one segment, this one included; 0 means 1. */

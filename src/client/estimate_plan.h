@@ -33,6 +33,12 @@ static inline double evaluations_remaining(const struct gm_estimate_job *job)
                                     job->first_step, job->recipe.step_count - job->first_step);
 }
 
+/* Whether no second run checks the device's work. */
+static inline bool is_vouched(const struct gm_estimate_device *device)
+{
+    return device->trusted || device->vouched;
+}
+
 /* Returns the seconds to compute `flops`. A device of unknown speed takes 0, so that it never
    counts as too slow, just as at the broker. */
 static inline double compute_s(const struct gm_estimate_device *device, double flops)

@@ -194,6 +194,13 @@ static double evaluation_count(const struct gm_estimate_job *job)
     return ceil((double)(recipe->step_count - job->first_step) / recipe->evaluate_every) + 1;
 }
 
+static bool all_are_vouched(const struct gm_estimate_device *const *devices, size_t count)
+{
+    while (count > 0 && is_vouched(devices[count - 1]))
+        count--;
+    return count == 0;
+}
+
 struct plan gm_estimate_rounds_plan(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
@@ -207,11 +214,14 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
     const struct round round = round_simulate(view, trainers, count, steps / fmax(1, rounds));
     const double replica_flops = steps / fmax(1, rounds) * (double)job->sizes.cost.step_flops;
     const double evaluations_flops = evaluation_count(job) * (double)job->sizes.cost.evaluate_flops;
-    const bool unchecked =
-        count > 0 && recipe->replicate_ppm != GM_PPM &&
+    const bool waits = gm_recipe_has_twins(recipe) || has_mandatory_replays(view);
+    const bool vouched = count > 0 && all_are_vouched(trainers, count);
+    const bool alone =
+        count > 0 && !vouched &&
         (round.provider == NULL ||
-         (!has_mandatory_replays(view) &&
-          gm_estimate_replayer_find(view, round.provider, replica_flops) == NULL));
+         gm_estimate_replayer_find(view, round.provider,
+                                   has_mandatory_replays(view) ? 0 : replica_flops) == NULL);
+    const bool unchecked = vouched || (alone && (round.provider == NULL || !waits));
     const double chance =
         unchecked ? 0 : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     const double runs = rounds * (replicas - round.by_trusted);
@@ -226,7 +236,8 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
                         .audits =
                             replica_audit_count(view, round.provider, steps / fmax(1, rounds)),
                         .in_segments = true,
-                        .lacks_trusted = trusted == NULL};
+                        .lacks_trusted = trusted == NULL,
+                        .lacks_second = alone && !unchecked};
     plan.flops = rounds * (replicas * replica_flops + job->trusted_sums_flops) + evaluations_flops +
                  plan.checks_flops + job->trusted_init_flops;
     if (count == 0 || trusted == NULL)
@@ -239,9 +250,5 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
     const double spare_s = rounds * round_s * fmax(0, (double)count - replicas);
     plan.seconds = round.start_s + rounds * round_s + fmax(0, beside_s - spare_s) / (double)count +
                    fmin(1, chance * replicas) * round.replica_s;
-    /* When every replica is run twice, a single worker does all the replays. */
-    if (job->recipe.replicate_ppm == GM_PPM)
-        plan.seconds =
-            fmax(plan.seconds, round.start_s + plan.checks_flops / replica_flops * round.replica_s);
     return plan;
 }

@@ -116,6 +116,9 @@ static double step_simulate(const struct view *view, const struct team *team, do
     /* If providers outnumber shards, they take turns, and each gets a fraction of a shard per
        step. */
     const double part = fmin(1, job->recipe.shard_count / fmax(1, team->providers));
+    /* With twins, a provider also repeats a shard for each of its own, unless others are idle. */
+    const double twin_runs =
+        fmin(2, fmax(1, 2.0 * job->recipe.shard_count / fmax(1, team->providers)));
     const double turns = fmax(job->recipe.shard_count, team->providers);
     for (uint32_t turn = 0; count > 0 && turn < turns; turn++) {
         size_t next = 0;
@@ -126,8 +129,10 @@ static double step_simulate(const struct view *view, const struct team *team, do
         const struct gm_estimate_device *device = &devices[next];
         const double weights_s =
             sent_s[next] == 0 ? upload_s(view, device, job->weights_bytes) / DOWN_TIMES : 0;
+        const double runs =
+            gm_recipe_has_twins(&job->recipe) && !is_vouched(device) ? twin_runs : 1;
         free_s[next] =
-            fmax(free_s[next] + weights_s + shard_duration_s(view, device), sent_s[next]);
+            fmax(free_s[next] + weights_s + runs * shard_duration_s(view, device), sent_s[next]);
         sent_s[next] = free_s[next] + result_upload_s(view, device);
         shards[next] += weight * part;
         end_s = fmax(end_s, sent_s[next] + audit_check_s(view, device));
@@ -193,8 +198,9 @@ static void expected_checks_add(const struct view *view, double trust, double ta
     trust += forced;
     for (tasks -= forced; tasks > 0;) {
         const double stride = fmin(tasks, 1 + trust / 16);
-        const double second =
-            market->replica_ppm == 0 ? 0 : (1 - replay) * fmax(least, 1 / fmax(1, floor(trust)));
+        const double second = market->replica_ppm == 0 && !gm_recipe_has_twins(recipe)
+                                  ? 0
+                                  : (1 - replay) * fmax(least, 1 / fmax(1, floor(trust)));
         const double replayed = replay + (has_peer ? 0 : second);
         checks->replays += stride * replayed;
         checks->replicas += has_peer ? stride * second : 0;
@@ -217,7 +223,7 @@ static struct checks checks_count(const struct view *view, const double shards[]
             first = first && !(same && j < i);
             has_peer = has_peer || (!same && !devices[j].trusted && shards[j] > 0);
         }
-        if (first && !devices[i].trusted)
+        if (first && !is_vouched(&devices[i]))
             expected_checks_add(view, (double)devices[i].verified_flops / view->job->gradient_flops,
                                 own, has_peer, &checks);
     }

@@ -285,6 +285,10 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .rechecking = info->rechecking != 0,
         .contestable = info->contestable != 0,
         .single_steps = info->single_steps,
+        .vouched_steps = info->vouched_steps,
+        .withheld_steps =
+            gm_u64_min(info->withheld_steps, gm_u64_min(info->stored_steps, info->step)),
+        .twins = info->twins != 0,
         .moved_steps = info->moved_steps,
         .stored_steps = gm_u64_min(info->stored_steps, info->step),
         .trusted_steps = info->trusted_steps,

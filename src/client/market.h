@@ -158,7 +158,8 @@ struct gm_job_view {
     uint64_t sound_steps, lost_rounds;
     bool rechecking, contestable, doubt_kept;
     enum gm_fed fed; /* by its buyer (job/feed.h) */
-    uint64_t single_steps;
+    uint64_t single_steps, vouched_steps, withheld_steps;
+    bool twins;
     uint64_t moved_steps, disputes, disputed_steps;
     uint64_t stored_steps, trusted_steps, confirmed_steps,
         unrecorded_steps; /* message/assurance.h */

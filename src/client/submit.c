@@ -52,12 +52,13 @@ static enum gm_status blobs_send(struct gm_market *market, const struct gm_compo
     return status;
 }
 
-static enum gm_status second_key_check(const struct gm_recipe *recipe,
+static enum gm_status second_key_check(const struct gm_composed *composed,
                                        const struct gm_market_budget *budget, struct gm_error *err)
 {
-    if (budget->second.size_bytes > 0 && recipe->replicate_ppm != GM_PPM)
-        return gm_error_set(err, GM_USAGE,
-                            "--second needs \"verify\": {\"replicate\": 1} in the job");
+    if (budget->second.size_bytes > 0 && !gm_composed_has_twins(composed))
+        return gm_error_set(
+            err, GM_USAGE,
+            "--second needs twins: an exact profile, and no verify.replicate below 1");
     return GM_OK;
 }
 
@@ -67,9 +68,8 @@ const char *gm_market_quote_replicate_note(const struct gm_market_quote *quoted)
     const double own = quoted->quote.cost_nano, other = quoted->other.cost_nano;
     if (!quoted->checkable || own < 1 || own > 1.01 * other || other > 1.01 * own)
         return NULL;
-    return "The cost with two keys assumes that trusted workers compute or repeat every step "
-           "anyway, "
-           "as they would now. It can double when more providers connect.";
+    return "The cost with two keys assumes that trusted or vouched keys compute or repeat every "
+           "step, as they would now. It can double when more providers connect.";
 }
 
 static void quoted_cost_report(const struct gm_market *market, const struct gm_recipe *recipe,
@@ -78,7 +78,6 @@ static void quoted_cost_report(const struct gm_market *market, const struct gm_r
     char text[GM_WIRE_TEXT_MAX];
     const char *currency = market->currency;
     const double nano = quoted->quote.cost_nano, other_nano = quoted->other.cost_nano;
-    const bool replicated = recipe->replicate_ppm == GM_PPM;
     if (quoted->terms.price != 0 && quoted->quote.cost_low_nano > 0) {
         (void)snprintf(text, sizeof text,
                        "from %s to about %s, by the lengths of the answers, at today's price of %s "
@@ -96,19 +95,14 @@ static void quoted_cost_report(const struct gm_market *market, const struct gm_r
                        GM_MONEY_ROUNDED(nano, currency), GM_MONEY(quoted->terms.price, currency));
         market->tell(market->tell_ctx, text);
     }
-    if (!gm_profile_is_exact(recipe->profile) || (quoted->terms.price == 0 && !replicated))
+    if (!quoted->checkable || quoted->terms.price == 0)
         return;
-    if (replicated)
-        (void)snprintf(text, sizeof text,
-                       "\"verify\": {\"replicate\": 1} has every step computed under two keys: "
-                       "that is up to twice the work, %s more, and needs a second provider or a "
-                       "trusted worker that is fast enough",
-                       GM_MONEY_ROUNDED(nano - other_nano, currency));
-    else
-        (void)snprintf(text, sizeof text,
-                       "with \"verify\": {\"replicate\": 1}, which has every step computed under "
-                       "two keys, it would cost %s",
-                       GM_MONEY_ROUNDED(other_nano, currency));
+    (void)snprintf(text, sizeof text,
+                   quoted->replicated ? "twins compute every step under two keys; with spot checks "
+                                        "alone (verify.replicate=0), it would cost %s"
+                                      : "this job has spot checks alone; with twins, which compute "
+                                        "every step under two keys, it would cost %s",
+                   GM_MONEY_ROUNDED(other_nano, currency));
     market->tell(market->tell_ctx, text);
     if (gm_market_quote_replicate_note(quoted) != NULL)
         market->tell(market->tell_ctx, gm_market_quote_replicate_note(quoted));
@@ -240,6 +234,7 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     request.submit.priority = budget->priority;
     request.submit.workers = budget->workers;
     request.submit.second = budget->second;
+    request.submit.twins = gm_composed_has_twins(composed);
     request.submit.base = base_name(composed);
     /* The share of padding is unknown for a job from another broker, or one whose data comes
        later. */
@@ -333,7 +328,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     struct gm_order order = {.name = budget->id};
     struct gm_market_quote quoted;
     GM_TRY(terms_get_and_route(market, budget, &quoted, err));
-    GM_TRY(second_key_check(&composed->recipe, budget, err));
+    GM_TRY(second_key_check(composed, budget, err));
     /* A failed quote does not stop the submission. */
     if ((quoted.terms.price == 0 ||
          gm_market_quote_make(market, composed, first_step, budget, &quoted, NULL) == GM_OK) &&
@@ -367,7 +362,7 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
                                         struct gm_market_quote *out, struct gm_error *err)
 {
     GM_TRY(terms_get_and_route(market, budget, out, err));
-    GM_TRY(second_key_check(&composed->recipe, budget, err));
+    GM_TRY(second_key_check(composed, budget, err));
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
     (void)gm_offer_tensor_cores_check(market, &composed->recipe, has_adapter(composed));
     GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));

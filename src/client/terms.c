@@ -106,6 +106,7 @@ static struct gm_estimate_device device_read(const uint8_t row[static GM_SUPPLY_
         at[i] = gm_load_u64(row);
     struct gm_estimate_device device = {.owner = at[GM_SUPPLY_OWNER],
                                         .trusted = at[GM_SUPPLY_TRUSTED] != 0,
+                                        .vouched = at[GM_SUPPLY_VOUCHED] != 0,
                                         .profiles = at[GM_SUPPLY_PROFILES],
                                         .memory_bytes = at[GM_SUPPLY_MEMORY_BYTES],
                                         .host_bytes = at[GM_SUPPLY_HOST_BYTES],
@@ -234,15 +235,20 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
         grpo_schedule_apply(composed, &job);
     out->audit_bytes = job.audit.bytes;
     job.payee_count = budget->payees.size_bytes / GM_KEY_BYTES;
-    out->replicated = job.recipe.replicate_ppm == GM_PPM;
+    out->replicated = gm_composed_has_twins(composed);
+    if (out->replicated)
+        job.recipe.replicate_ppm = GM_PPM;
     out->checkable = gm_profile_is_exact(job.recipe.profile) && job.recipe.site_count == 0;
     out->at_sites = job.recipe.site_count > 0;
     GM_TRY(admitted_supply_get(market, &job, budget, &supply, out, err));
+    /* The operator's word does not count for a buyer who names a second key. */
+    for (size_t i = 0; budget->second.size_bytes > 0 && i < supply.device_count; i++)
+        supply.devices[i].vouched = supply.devices[i].trusted;
     if (out->checkable && samples != 0)
         out->unreached = (struct gm_unreached){true, job.audit.unreached.ppm, job.owed_ppm};
     out->advice = advice_make(composed, job, &supply);
     out->quote = gm_estimate_make(&job, &supply, budget->nano);
-    job.recipe.replicate_ppm = job.recipe.replicate_ppm == GM_PPM ? 0 : GM_PPM;
+    job.recipe.replicate_ppm = out->replicated ? 0 : GM_PPM;
     out->other = gm_estimate_make(&job, &supply, budget->nano);
     return GM_OK;
 }

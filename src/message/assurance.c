@@ -28,9 +28,14 @@ static void step_count_sentence_add(const struct gm_assurance *known, const char
 
 static void unconfirmed_steps_describe(const struct gm_assurance *known, char *out)
 {
-    if (known->single == 0)
+    if (known->withheld > 0)
+        gm_text_append(out, GM_ASSURANCE_CHARS,
+                       "The last %llu %s%s withheld, for lack of a second key's confirmation.\n",
+                       (unsigned long long)known->withheld, step_or_round_word(known),
+                       known->withheld == 1 ? " is" : "s are");
+    if (known->single == 0 || (known->withheld > 0 && known->moved == 0))
         return;
-    step_count_sentence_add(known, "Only one untrusted key vouches for", known->single,
+    step_count_sentence_add(known, "Only one untrusted key signed", known->single,
                             known->rounds ? ", in at least one replica" : "", out);
     if (known->fed)
         gm_text_append(out, GM_ASSURANCE_CHARS,
@@ -44,9 +49,10 @@ static void unconfirmed_steps_describe(const struct gm_assurance *known, char *o
     gm_text_append(out, GM_ASSURANCE_CHARS, "%s, and an audit would rarely find that.\n",
                    known->rounds ? "Such a key can steer the weights with a forged update"
                                  : "One such step can install any weights");
-    if (known->second == GM_SECOND_NONE)
-        gm_text_append(out, GM_ASSURANCE_CHARS,
-                       "With \"verify\": {\"replicate\": 1}, a second key computes every step.\n");
+    if (!known->twins)
+        gm_text_append(
+            out, GM_ASSURANCE_CHARS,
+            "The job has spot checks in place of twins: its verify.replicate is below 1.\n");
 }
 
 static void second_key_describe(const struct gm_assurance *known, char *out)
@@ -102,6 +108,8 @@ void gm_assurance_text_append(const struct gm_assurance *known, char out[static 
     unconfirmed_steps_describe(known, out);
     step_count_sentence_add(known, "An earlier release kept no record of who checked",
                             known->unrecorded, ", so a ban of that key goes unnoticed", out);
+    step_count_sentence_add(known, "A vouched key alone signed some result of", known->vouched, "",
+                            out);
     step_count_sentence_add(known, "Two keys signed the same result for", known->confirmed, "",
                             out);
     step_count_sentence_add(known, "Trusted workers computed or repeated", known->trusted, "", out);

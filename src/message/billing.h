@@ -46,6 +46,7 @@ enum gm_supply_column {
     /* The upload rate is 0 if it was not measured, and UINT64_MAX for a fast link. */
     GM_SUPPLY_UP_BYTES_PER_S,
     GM_SUPPLY_VERIFIED_FLOPS,
+    GM_SUPPLY_VOUCHED, /* The operator vouches for the key. */
     GM_SUPPLY_COLUMNS,
 };
 enum { GM_SUPPLY_ROW_BYTES = 8 * GM_SUPPLY_COLUMNS + GM_OPERATIONS_BYTES, GM_SUPPLY_ROWS = 256 };

@@ -155,6 +155,7 @@ static const struct gm_field submit_fields[] = {
     U64(submit, trial_bytes),
     TEXT(submit, base),
     U64(submit, real_ppm),
+    UP_TO(submit, twins, 1),
     END};
 static const struct gm_field submitted_fields[] = {ID(submitted, job), TEXT(submitted, warning),
                                                    END};
@@ -206,6 +207,9 @@ static const struct gm_field job_info_fields[] = {ID(job_info, job),
                                                   U64(job_info, sound_steps),
                                                   U64(job_info, doubt_kept),
                                                   U64(job_info, lost_rounds),
+                                                  U64(job_info, twins),
+                                                  U64(job_info, vouched_steps),
+                                                  U64(job_info, withheld_steps),
                                                   END};
 static const struct gm_field job_list_fields[] = {TEXT(job_list, match), U64(job_list, running),
                                                   U64(job_list, own), END};

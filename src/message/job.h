@@ -31,6 +31,9 @@ struct gm_msg_submit {
     uint64_t trial_bytes;
     struct gm_bytes base; /* The job's page shows this name of the base model. */
     uint64_t real_ppm;    /* This share of the job's tokens is not padding. 0 means unknown. */
+    /* With 1, the job has twins whatever share of replicas its recipe names. The recipe is thus the
+       same at a broker as in a local run. */
+    uint64_t twins;
 };
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];
@@ -39,7 +42,7 @@ struct gm_msg_submitted {
 struct gm_msg_job_ask {
     uint8_t job[GM_ID_BYTES];
 };
-/* How the second worker, which repeats every step of a job with "replicate": 1, was chosen. The
+/* How the second worker, which repeats every step of a job with twins, was chosen. The
    numbers are stable. */
 enum gm_second_choice {
     GM_SECOND_NONE = 0,
@@ -118,6 +121,10 @@ struct gm_msg_job_info {
     uint64_t sound_steps; /* This many steps precede the first doubtful or disputed one. */
     uint64_t doubt_kept;  /* This is 1 if the buyer has chosen to keep the weights as they are. */
     uint64_t lost_rounds; /* This many rounds of a federated job in `step` have trained nothing. */
+    uint64_t twins;       /* This is 1 if the job has twins. */
+    uint64_t vouched_steps; /* This many steps rest on a vouched key alone. */
+    /* This many of the last stored steps are not delivered, since they wait for a second key. */
+    uint64_t withheld_steps;
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Returns whether the text is the job's name or a prefix of its id in hex. An empty text never

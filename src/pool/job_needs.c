@@ -78,7 +78,7 @@ static enum gm_status needs_estimate_without_base(struct gm_call *call,
 {
     struct gm_job *job;
     GM_TRY(gm_job_open(source, &job, err));
-    *out = (struct gm_job_needs){.has_twins = job->verify.replicate == 1,
+    *out = (struct gm_job_needs){.has_twins = gm_job_has_twins(job),
                                  .has_adapter = job->adapter.wanted,
                                  .lacks_base = true,
                                  .host.work_bytes = MARGIN_BYTES};
@@ -115,7 +115,7 @@ static enum gm_status needs_estimate_from_recipe(const struct gm_composed *compo
     const struct gm_job *job = composed->job;
     const struct gm_recipe *recipe = &composed->recipe;
     struct gm_host_need *host = &out->host;
-    *out = (struct gm_job_needs){.has_twins = recipe->replicate_ppm == GM_PPM,
+    *out = (struct gm_job_needs){.has_twins = gm_composed_has_twins(composed),
                                  .has_adapter = composed->model->base != NULL,
                                  .is_fed = recipe->fed != GM_FED_NOTHING,
                                  .only_answers = recipe->fed == GM_FED_PROMPTS,

@@ -78,3 +78,20 @@ struct gm_draw_result gm_draw_checker_key(gm_draw_get *get, const void *ctx, siz
     }
     return result;
 }
+
+double gm_draw_effective_count(gm_draw_get *get, const void *ctx, size_t count)
+{
+    double sums[GM_DRAW_NOBODY] = {0}, squares[GM_DRAW_NOBODY] = {0};
+    struct gm_draw_entrant entrant;
+    for (size_t i = 0; i < count; i++) {
+        if (!get(ctx, i, &entrant))
+            continue;
+        sums[tier_of(&entrant)] += weight_of(&entrant);
+        squares[tier_of(&entrant)] += weight_of(&entrant) * weight_of(&entrant);
+    }
+    for (int tier = 0; tier < GM_DRAW_NOBODY; tier++) {
+        if (sums[tier] > 0)
+            return sums[tier] * sums[tier] / squares[tier];
+    }
+    return 0;
+}

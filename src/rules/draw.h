@@ -39,4 +39,8 @@ typedef bool gm_draw_get(const void *ctx, size_t index, struct gm_draw_entrant *
    of their tier are skipped. */
 struct gm_draw_result gm_draw_checker_key(gm_draw_get *get, const void *ctx, size_t count);
 
+/* Returns how many entrants of equal weight the best tier is worth. Keys with little weight add
+   next to nothing, however many they are. */
+double gm_draw_effective_count(gm_draw_get *get, const void *ctx, size_t count);
+
 #endif

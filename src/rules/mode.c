@@ -90,6 +90,8 @@ enum gm_mode gm_mode_choose(const struct gm_mode_facts *facts)
         return GM_MODE_SHARDS_NO_DEVICE;
     if (forced)
         return GM_MODE_SEGMENTS_FORCED;
+    if (facts->lacks_twin && replayable && (facts->waited || !facts->in_segments))
+        return GM_MODE_SHARDS_NO_TWIN;
     if (!replayable && (capacity->has_trusted || facts->in_segments))
         return GM_MODE_SEGMENTS_NO_REPLAYS;
     return segments_are_faster(facts) ? GM_MODE_SEGMENTS_FASTER : GM_MODE_SHARDS_FAST_ENOUGH;
@@ -111,6 +113,7 @@ const char *gm_mode_reason(enum gm_mode mode)
         [GM_MODE_SHARDS_FAST_ENOUGH] =
             "segments would not save both 30 s and half of the remaining time",
         [GM_MODE_SHARDS_DIVERGING] = "a trusted worker is to confirm that this step diverges",
+        [GM_MODE_SHARDS_NO_TWIN] = "no second key could repeat its segments",
         [GM_MODE_SEGMENTS_FORCED] = "the operator prefers them",
         [GM_MODE_SEGMENTS_FED] = "a fed job samples from weights that stay on one device",
         [GM_MODE_SEGMENTS_DILOCO] = "each replica of a DiLoCo job is one",

@@ -17,6 +17,7 @@ enum gm_mode {
     GM_MODE_SHARDS_NO_DEVICE,
     GM_MODE_SHARDS_FAST_ENOUGH,
     GM_MODE_SHARDS_DIVERGING,
+    GM_MODE_SHARDS_NO_TWIN,
     GM_MODE_SEGMENTS_FORCED,
     GM_MODE_SEGMENTS_DILOCO,
     GM_MODE_SEGMENTS_FED,
@@ -76,6 +77,8 @@ struct gm_mode_facts {
     bool in_segments;  /* The job currently runs in segments. */
     bool diverging;    /* A worker claims that the next step gives NaN. */
     bool waited;       /* No device could run the job's segments for longer than `lease_ms`. */
+    bool
+        lacks_twin; /* Nobody could repeat the segments of the only provider, as the job demands. */
 };
 
 enum gm_mode gm_mode_choose(const struct gm_mode_facts *facts);

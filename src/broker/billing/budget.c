@@ -304,7 +304,7 @@ uint64_t gm_broker_need_nano(const struct gm_broker *broker, const struct gm_bro
     const uint64_t flops = segment_least_flops(job, kind);
     if (flops == 0)
         return task_cost_max_nano(job, kind, price);
-    return gm_cost_max_nano(flops, price) * (job->recipe.replicate_ppm == GM_PPM ? 2 : 1);
+    return gm_cost_max_nano(flops, price) * (gm_recipe_has_twins(&job->recipe) ? 2 : 1);
 }
 
 bool gm_broker_budget_affords(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -469,7 +469,7 @@ enum gm_status gm_broker_trusted_work_charge(struct gm_broker *broker, struct gm
         const bool forced =
             task != NULL && task->replay == GM_BROKER_FORCED &&
             (gm_broker_owed_ppm(broker, job) == 0 ||
-             gm_broker_key_is_new(broker, &task->key, gm_broker_task_flops(job, task->id)));
+             gm_broker_key_is_new(broker, job, &task->key, gm_broker_task_flops(job, task->id)));
         budget->newcomers_nano += forced ? nano : 0;
     }
     return gm_broker_credits_move(broker, GM_POSTING_TRUSTED_PAY,

@@ -59,7 +59,8 @@ uint64_t gm_broker_price_for(const struct gm_broker *broker, const struct gm_bro
         return price;
     if (!gm_profile_is_exact(gm_graph_profile(&job->recipe, task->id.kind)))
         return is_payee(job, key) ? price : 0;
-    const bool replayed = gm_broker_key_is_new(broker, key, gm_broker_task_flops(job, task->id));
+    const bool replayed =
+        gm_broker_key_is_new(broker, job, key, gm_broker_task_flops(job, task->id));
     return replayed && budget->newcomers_nano >= budget->given_nano / GM_AUDIT_NEWCOMERS_PART
                ? price / 2
                : price;

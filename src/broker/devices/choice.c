@@ -9,6 +9,7 @@
 #include "broker/billing/terms.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/groups.h"
+#include "broker/devices/pairs.h"
 #include "broker/devices/rate.h"
 #include "broker/devices/second_key.h"
 #include "broker/devices/uplink.h"
@@ -18,6 +19,7 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
+#include "broker/state/vouch.h"
 #include "job/cost.h"
 #include "rules/fit.h"
 
@@ -82,13 +84,15 @@ uint64_t gm_broker_verified_shard_count(const struct gm_broker *broker,
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
     const uint64_t flops = job->sizes.audit_flops;
+    if (gm_broker_is_vouched(broker, job, key))
+        return GM_SEGMENT_STEPS_MAX;
     return worker == NULL ? 0 : worker->verified_flops / (flops == 0 ? 1 : flops);
 }
 
 bool gm_broker_is_established(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_key_public *key)
 {
-    return gm_broker_is_house(broker, key) || broker->config.audit_samples == 0 ||
+    return broker->config.audit_samples == 0 ||
            gm_broker_verified_shard_count(broker, job, key) >= GM_AUDIT_PROBATION;
 }
 
@@ -125,7 +129,7 @@ double gm_broker_provider_shard_ms(const struct gm_broker *broker, const struct 
     if (request->house || rate == 0 || gm_broker_segment_price(broker, job) < request->price_min ||
         gm_broker_unpaid_declined(broker, job, request) ||
         (gm_profile_is_exact(job->recipe.profile) &&
-         gm_broker_key_is_new(broker, &request->key, flops)))
+         gm_broker_key_is_new(broker, job, &request->key, flops)))
         return 0;
     return (double)flops * 1000 / rate +
            gm_broker_upload_ms(broker, &request->key, request->slot,
@@ -234,7 +238,6 @@ static void segment_supply_add(const struct gm_broker *broker, struct gm_broker_
                                const struct gm_broker_parked *request, double rate)
 {
     struct gm_broker_job_supply *supply = &job->segments.supply;
-    supply->eligible_mono_ms = broker->event->now.mono_ms;
     supply->others += !gm_key_public_equal(&request->key, &job->segments.suspect);
     const bool claimed = gm_broker_divergence_claimed(job);
     /* A key that cannot take the next step is not counted, or others would be held back for it. */
@@ -273,11 +276,60 @@ static void shard_supply_add(const struct gm_broker *broker, struct gm_broker_jo
         *least_ms = ms;
 }
 
+/* Whether a trusted worker could repeat a segment of a device with this speed in time. */
+static bool trusted_can_repeat(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               double rate)
+{
+    const double trusted_rate = job->segments.supply.trusted_rate;
+    const double flops =
+        gm_broker_is_diloco(job)
+            ? (double)job->sizes.cost.step_flops * job->recipe.diloco.inner_steps
+            : fmin((double)job->sizes.cost.step_flops * (job->recipe.step_count - job->step),
+                   rate * (double)broker->config.segment_ms / 1000);
+    return trusted_rate >= 0 &&
+           gm_fit_replay_is_timely(trusted_rate, rate, flops, broker->config.segment_ms);
+}
+
+/* Notes the job's only provider if nobody could repeat its segments. The buyer would pay for steps
+   that the job must withhold. */
+static void lone_key_note(const struct gm_broker *broker, struct gm_broker_job *job,
+                          const struct gm_key_public *key)
+{
+    struct gm_broker_job_supply *supply = &job->segments.supply;
+    if (job->twins && supply->key_count == 1 && job->segments.second.choice != GM_SECOND_NAMED &&
+        gm_broker_needs_twin(broker, job, key) &&
+        !trusted_can_repeat(broker, job, supply->capacity.segment_flops_per_s))
+        supply->lone = *key;
+    else if (supply->capacity.segment_devices > 0)
+        supply->eligible_mono_ms = broker->event->now.mono_ms;
+}
+
+/* Adds the peer's devices to the job's supply, and returns whether any can run its segments. */
+static bool peer_supply_add(const struct gm_broker *broker, struct gm_broker_job *job,
+                            const struct gm_broker_peer *peer)
+{
+    bool fits = false;
+    for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
+        if (!peer->slots[slot].asked ||
+            !gm_broker_slot_heard(broker, peer, slot, broker->event->now.mono_ms))
+            continue;
+        const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
+        const struct gm_mode_device device = device_describe(broker, job, &request);
+        gm_mode_capacity_add(&job->segments.supply.capacity, &job->sizes, &device);
+        shard_supply_add(broker, job, &request);
+        if (device.fits_segments)
+            segment_supply_add(broker, job, &request, device.flops_per_s);
+        fits |= device.fits_segments;
+    }
+    return fits;
+}
+
 static void job_capacity_update(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const uint64_t now = broker->event->now.mono_ms;
     struct gm_broker_job_supply *supply = &job->segments.supply;
     struct gm_mode_capacity *capacity = &supply->capacity;
+    const bool was_lone = !gm_broker_is_nobody(&supply->lone);
     *supply = (struct gm_broker_job_supply){
         .mono_ms = now,
         .serial = broker->offers_serial,
@@ -288,19 +340,14 @@ static void job_capacity_update(struct gm_broker *broker, struct gm_broker_job *
                                 ? now
                                 : supply->eligible_mono_ms};
     gm_broker_nan_panel_update(broker, job);
+    const struct gm_key_public *provider = NULL;
     for (size_t i = 0; job->recipe.site_count == 0 && i < broker->peer_count; i++) {
-        const struct gm_broker_peer *peer = broker->peers[i];
-        for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
-            if (!peer->slots[slot].asked || !gm_broker_slot_heard(broker, peer, slot, now))
-                continue;
-            const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
-            const struct gm_mode_device device = device_describe(broker, job, &request);
-            gm_mode_capacity_add(capacity, &job->sizes, &device);
-            shard_supply_add(broker, job, &request);
-            if (device.fits_segments)
-                segment_supply_add(broker, job, &request, device.flops_per_s);
+        if (peer_supply_add(broker, job, broker->peers[i]) && !broker->peers[i]->house) {
+            provider = &broker->peers[i]->key;
+            supply->key_count++;
         }
     }
+    lone_key_note(broker, job, provider);
     supply->replayable = gm_mode_is_replayable(capacity, broker->config.lease_ms_min);
     const struct gm_recipe owing =
         gm_audit_recipe_owing(&job->recipe, gm_broker_owed_ppm(broker, job));
@@ -316,11 +363,14 @@ static void job_capacity_update(struct gm_broker *broker, struct gm_broker_job *
         .step = job->step,
         .in_segments = job->segments.chosen,
         .diverging = gm_broker_divergence_claimed(job),
+        .lacks_twin = !gm_broker_is_nobody(&supply->lone),
         .waited = now - supply->eligible_mono_ms > broker->config.lease_ms_min});
     const bool chosen = gm_mode_is_segments(supply->mode);
     if (chosen != job->segments.chosen)
         job->dirty = job->news = true;
     job->segments.chosen = chosen;
+    job->news |= was_lone && gm_broker_is_nobody(&supply->lone);
+    gm_broker_pairs_update(broker, job);
     gm_broker_checkers_update(broker, job);
 }
 

@@ -7,6 +7,7 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "broker/state/vouch.h"
 
 enum { ASK_MS = 30000 }; /* An idle slot asks for work again within this time. */
 
@@ -105,8 +106,7 @@ static const struct gm_key_public *checker_key_of(const struct gm_broker_job *jo
 static double useful_speedup_max(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  const struct gm_key_public *key, uint32_t slot)
 {
-    if (job->recipe.replicate_ppm != GM_PPM || !gm_broker_unit(job)->chained ||
-        gm_broker_is_house(broker, key))
+    if (!gm_broker_needs_twin(broker, job, key) || !gm_broker_unit(job)->chained)
         return INFINITY;
     const struct gm_broker_peer *twin = gm_broker_peer_find(broker, checker_key_of(job, key));
     double twin_rate = 0;

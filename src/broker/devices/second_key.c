@@ -6,6 +6,7 @@
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/machines.h"
+#include "broker/devices/pairs.h"
 #include "broker/devices/rate.h"
 #include "broker/devices/siblings.h"
 #include "broker/state/members.h"
@@ -15,6 +16,7 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
+#include "broker/state/vouch.h"
 #include "rules/draw.h"
 #include "rules/fit.h"
 #include "trust/audit_seed.h"
@@ -169,6 +171,7 @@ struct lottery {
     bool for_panel;
     /* If this is set, only keys with a free device for repeating this lease take part. */
     const struct gm_broker_lease *idle_for;
+    gm_broker_draw_admits *admits; /* This may be NULL. */
 };
 
 /* Whether the peer offers a device now. A worker that has just left or paused has not timed out
@@ -190,7 +193,8 @@ static bool lottery_entrant_get(const void *ctx, size_t index, struct gm_draw_en
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
     if (peer->house || (worker != NULL && worker->banned) ||
         gm_key_public_equal(&peer->key, lottery->excluded[0]) ||
-        gm_key_public_equal(&peer->key, lottery->excluded[1]))
+        gm_key_public_equal(&peer->key, lottery->excluded[1]) ||
+        (lottery->admits != NULL && !lottery->admits(broker, lottery->job, &peer->key)))
         return false;
     out->flops_per_s = best_slot_rate(broker, lottery->job, peer);
     if (out->flops_per_s < 0 || !has_device_offered(broker, peer))
@@ -249,6 +253,39 @@ static struct gm_key_public lottery_winner_draw(const struct lottery *lottery,
     return result.tier == GM_DRAW_NOBODY ? nobody : broker->peers[result.index]->key;
 }
 
+/* Once a key was drawn evenly, the job's reports say so for good. */
+static void choice_note(const struct gm_broker *broker, struct gm_broker_job *job,
+                        enum gm_draw_tier tier)
+{
+    struct gm_broker_second_key *second = &job->segments.second;
+    const bool even = broker->config.draws_evenly || second->choice == GM_SECOND_EVEN;
+    second->choice = tier == GM_DRAW_WEIGHTED && !even ? GM_SECOND_WEIGHTED : GM_SECOND_EVEN;
+    job->dirty = job->news = true;
+}
+
+struct gm_key_public gm_broker_checker_draw(const struct gm_broker *broker,
+                                            struct gm_broker_job *job,
+                                            gm_broker_draw_admits *admits,
+                                            const struct gm_key_public *excluded)
+{
+    enum gm_draw_tier tier;
+    const struct gm_key_public key = lottery_winner_draw(
+        &(struct lottery){broker, job, &job->id, {excluded, &nobody}, false, NULL, admits}, &tier);
+    if (tier != GM_DRAW_NOBODY)
+        choice_note(broker, job, tier);
+    return key;
+}
+
+double gm_broker_checkers_effective_count(const struct gm_broker *broker,
+                                          const struct gm_broker_job *job,
+                                          gm_broker_draw_admits *admits)
+{
+    return gm_draw_effective_count(
+        lottery_entrant_get,
+        &(struct lottery){broker, job, &job->id, {&nobody, &nobody}, false, NULL, admits},
+        broker->peer_count);
+}
+
 /* Under --draw even, returns a key that is free to repeat the segment, or else zeros. */
 static struct gm_key_public idle_key_draw(const struct gm_broker *broker,
                                           const struct gm_broker_job *job,
@@ -261,7 +298,8 @@ static struct gm_key_public idle_key_draw(const struct gm_broker *broker,
         return nobody;
     const struct gm_broker_lease *first = segment->lease;
     const struct gm_key_public key = lottery_winner_draw(
-        &(struct lottery){broker, job, &job->id, {&first->key, excluded}, false, first}, &tier);
+        &(struct lottery){broker, job, &job->id, {&first->key, excluded}, false, first, NULL},
+        &tier);
     return tier == GM_DRAW_STRUCK ? nobody : key;
 }
 
@@ -286,15 +324,6 @@ static const struct gm_broker_segment *waiting_segment(const struct gm_broker *b
     return NULL;
 }
 
-static bool has_replica_due(const struct gm_broker_job *job)
-{
-    for (size_t i = 0; i < job->task_count; i++) {
-        if (job->tasks[i]->replica == GM_BROKER_REPLICA_DUE)
-            return true;
-    }
-    return false;
-}
-
 /* Whether the key is checking work for any job. All jobs count, or a buyer could force a new draw
    by keeping the key busy. */
 static bool is_checking(const struct gm_broker *broker, const struct gm_key_public *key)
@@ -317,15 +346,21 @@ uint64_t gm_broker_checker_absence_max_ms(const struct gm_broker *broker,
                                                              : broker->config.lease_ms_min;
 }
 
+bool gm_broker_checker_is_out(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_key_public *key)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
+    const struct gm_broker_member *member = gm_broker_member_record(broker, key);
+    return (worker != NULL && worker->banned) ||
+           (member != NULL && (member->banned || member->removed)) ||
+           strikes_of(job, key) >= GM_BROKER_STRIKES_MAX;
+}
+
 static bool second_key_has_failed(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_second_key *second = &job->segments.second;
-    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &second->key);
-    const struct gm_broker_member *member = gm_broker_member_record(broker, &second->key);
     const uint64_t now_ms = broker->event->now.mono_ms;
-    return (worker != NULL && worker->banned) ||
-           (member != NULL && (member->banned || member->removed)) ||
-           strikes_of(job, &second->key) >= GM_BROKER_STRIKES_MAX ||
+    return gm_broker_checker_is_out(broker, job, &second->key) ||
            now_ms - second->heard_mono_ms > gm_broker_checker_absence_max_ms(broker, job) ||
            now_ms - second->busy_mono_ms > gm_broker_checker_start_wait_ms(broker);
 }
@@ -335,7 +370,7 @@ static void second_key_update(struct gm_broker *broker, struct gm_broker_job *jo
     struct gm_broker_second_key *second = &job->segments.second;
     const uint64_t now_ms = broker->event->now.mono_ms;
     const struct gm_broker_segment *waiting = waiting_segment(broker, job);
-    const bool needed = waiting != NULL || has_replica_due(job);
+    const bool needed = waiting != NULL;
     const bool drawn = !gm_broker_is_nobody(&second->key);
     const bool loaded = second->heard_mono_ms == 0;
     if (loaded || gm_broker_key_can_run(broker, job, &second->key))
@@ -355,15 +390,14 @@ static void second_key_update(struct gm_broker *broker, struct gm_broker_job *jo
     struct gm_key_public key = idle_key_draw(broker, job, waiting, &second->key);
     if (vacant && gm_broker_is_nobody(&key))
         key = lottery_winner_draw(
-            &(struct lottery){broker, job, &job->id, {&second->key, &nobody}, false, NULL}, &tier);
+            &(struct lottery){broker, job, &job->id, {&second->key, &nobody}, false, NULL, NULL},
+            &tier);
     if (gm_broker_is_nobody(&key) || (drawn && tier == GM_DRAW_STRUCK))
         return;
-    const bool even = broker->config.draws_evenly || second->choice == GM_SECOND_EVEN;
-    second->choice = tier == GM_DRAW_WEIGHTED && !even ? GM_SECOND_WEIGHTED : GM_SECOND_EVEN;
+    choice_note(broker, job, tier);
     second->key = key;
     gm_broker_peer_find(broker, &key)->second_of = job->id;
     second->heard_mono_ms = second->busy_mono_ms = now_ms;
-    job->dirty = job->news = true;
 }
 
 /* ---- the checker of a segment ---- */
@@ -377,6 +411,8 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
 {
     const struct gm_broker_lease *lease = segment->lease;
     const bool required = segment->second == GM_BROKER_SECOND_REQUIRED;
+    if (required && !gm_broker_unit(job)->chained)
+        return gm_broker_pair_second(job, &lease->key);
     if (required && !is_run_by_second_key(job, segment))
         return job->segments.second.key;
     const bool even = required && job->segments.second.choice == GM_SECOND_EVEN;
@@ -386,7 +422,8 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
         return idle;
     const struct gm_broker_id *salt = gm_broker_unit(job)->chained ? &job->id : &lease->id;
     const struct gm_key_public key = lottery_winner_draw(
-        &(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}, false, NULL}, NULL);
+        &(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}, false, NULL, NULL},
+        NULL);
     const double rate = best_slot_rate(broker, job, gm_broker_peer_find(broker, &key));
     return gm_broker_second_run_mandatory(segment) ||
                    gm_broker_replay_fits(broker, job, segment, rate)
@@ -434,7 +471,7 @@ bool gm_broker_may_test_nan_claim(const struct gm_broker *broker, const struct g
                                   const struct gm_key_public *key)
 {
     const struct gm_broker_segmenting *all = &job->segments;
-    if (gm_broker_buyer_trusts(broker, job, key))
+    if (gm_broker_is_vouched(broker, job, key))
         return true;
     if (gm_key_public_equal(key, &all->claimant) || has_reproduced_nan(job, key))
         return false;
@@ -456,7 +493,7 @@ static bool nan_claim_awaits_checker(const struct gm_broker *broker,
             return true;
     }
     for (size_t i = 0; gm_broker_unit(job)->chained && i < broker->peer_count; i++) {
-        if (gm_broker_buyer_trusts(broker, job, &broker->peers[i]->key) &&
+        if (gm_broker_is_vouched(broker, job, &broker->peers[i]->key) &&
             best_slot_rate(broker, job, broker->peers[i]) >= 0)
             return true;
     }
@@ -478,7 +515,8 @@ static bool is_nan_confirmed_by_panel(const struct gm_broker *broker,
 void gm_broker_nan_panel_update(const struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_broker_segmenting *all = &job->segments;
-    const struct lottery lottery = {broker, job, &job->id, {&all->claimant, &nobody}, true, NULL};
+    const struct lottery lottery = {broker, job,  &job->id, {&all->claimant, &nobody},
+                                    true,   NULL, NULL};
     if (!gm_broker_divergence_claimed(job))
         return;
     while (all->supply.panel_count < GM_BROKER_PANEL_KEYS) {
@@ -497,7 +535,8 @@ void gm_broker_nan_panel_update(const struct gm_broker *broker, struct gm_broker
 void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_broker_job_supply *supply = &job->segments.supply;
-    if (job->recipe.replicate_ppm == GM_PPM)
+    if (gm_recipe_has_twins(&job->recipe) &&
+        (gm_broker_unit(job)->chained || job->segments.second.choice == GM_SECOND_NAMED))
         second_key_update(broker, job);
     for (size_t i = 0; i < job->segments.count; i++) {
         struct gm_broker_segment *segment = job->segments.at[i];

@@ -2,9 +2,9 @@
 
    Repeating a segment proves nothing if a cheat can volunteer for it under another key. So the
    broker draws checkers by a lottery (rules/draw.h) whose random numbers come from its secret key.
-   A job that runs all work twice keeps one checker, its second key, until that key fails or stays
-   away, or, under the option "--draw even" for rented cards, is busy with other jobs. A claim that
-   a step yields NaN goes to a drawn panel of keys that are past probation.
+   A job with twins keeps one checker for its segments, its second key, until that key fails or
+   stays away, or, under the option "--draw even" for rented cards, is busy with other jobs. A claim
+   that a step yields NaN goes to a drawn panel of keys that are past probation.
 
    No key is drawn to check its own segment, and a second key that the buyer named is never
    replaced. After a restart, draws wait up to eight heartbeats for known keys to return, so that
@@ -13,6 +13,7 @@
 #define GM_BROKER_DEVICES_SECOND_KEY_H
 
 #include "broker/state/state.h"
+#include "rules/draw.h"
 
 /* A strike is a failure as a job's checker. With GM_BROKER_STRIKES_MAX strikes, a key comes last in
    the job's draws, and is replaced as its second key. */
@@ -24,6 +25,22 @@ enum {
 /* Draws the job's second key if it needs one, and the checker of each segment that waits for a
    second run. */
 void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *job);
+/* Says whether a key may enter a draw for the job. */
+typedef bool gm_broker_draw_admits(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                   const struct gm_key_public *key);
+/* Draws a checker for the job among the admitted keys other than `excluded`, and notes in the job
+   how it was chosen. Returns zeros if there is none. */
+struct gm_key_public gm_broker_checker_draw(const struct gm_broker *broker,
+                                            struct gm_broker_job *job,
+                                            gm_broker_draw_admits *admits,
+                                            const struct gm_key_public *excluded);
+/* Returns how many keys of equal weight the admitted ones are worth in such a draw. */
+double gm_broker_checkers_effective_count(const struct gm_broker *broker,
+                                          const struct gm_broker_job *job,
+                                          gm_broker_draw_admits *admits);
+/* Whether a checker is banned, expelled, or has failed too often at the job. */
+bool gm_broker_checker_is_out(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_key_public *key);
 /* Draws the keys that test a worker's claim that a step yields NaN. Unless the buyer contests the
    claim, it is confirmed once another key has reproduced it and the remaining testers have agreed
    or timed out. */

@@ -4,6 +4,7 @@
 #include "broker/jobs/kept_results.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/assurance.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
@@ -77,7 +78,8 @@ uint32_t gm_broker_checkpoints_best(const struct gm_broker_job *job, uint32_t un
    that asks for checkpoints also keeps the best state before each later one, as a recheck may go
    back to that one and replace all that follows. Other jobs keep their best state while the disk
    has room. */
-static bool state_needed_by_fetch(const struct gm_broker_job *job, size_t at, bool tight)
+static bool state_needed_by_fetch(const struct gm_broker_job *job, size_t at, uint32_t delivered,
+                                  bool tight)
 {
     const uint32_t step = job->kept[at]->step, head = gm_broker_job_head(job);
     const uint32_t every = job->recipe.save_every;
@@ -87,7 +89,8 @@ static bool state_needed_by_fetch(const struct gm_broker_job *job, size_t at, bo
     if (!tight && every != 0 && step % every == 0 && head / every - step / every < GM_SAVES_KEPT)
         return true;
     return step ==
-           gm_broker_checkpoints_best(job, saves && !tight ? job->kept[at + 1]->step : head);
+               gm_broker_checkpoints_best(job, saves && !tight ? job->kept[at + 1]->step : head) ||
+           (delivered < head && step == gm_broker_checkpoints_best(job, delivered));
 }
 
 /* Returns the steps between the checkpoints that are kept for rechecks: the least multiple of the
@@ -133,10 +136,14 @@ static enum gm_status unneeded_states_drop(struct gm_broker *broker, struct gm_b
                                            bool tight)
 {
     const bool wanted = gm_broker_job_rechecking(job);
+    /* While the job runs, the check that a withheld step waits for keeps this state. */
+    const uint32_t delivered = job->twins && gm_broker_job_shown_state(job) != GM_JOB_RUNNING
+                                   ? gm_broker_delivered_step(broker, job)
+                                   : UINT32_MAX;
     for (size_t i = job->kept_count; i-- > 0;) {
         const uint32_t step = job->kept[i]->step;
-        if (state_needed_by_buyer(broker, job, step) || state_needed_by_tasks(job, step) ||
-            state_needed_by_fetch(job, i, tight) ||
+        if (step == delivered || state_needed_by_buyer(broker, job, step) ||
+            state_needed_by_tasks(job, step) || state_needed_by_fetch(job, i, delivered, tight) ||
             gm_broker_provenance_is(job, GM_BROKER_STEPS_DOUBTFUL, step) ||
             (wanted && step == gm_broker_recheck_first(job)) ||
             (!tight && state_needed_by_recheck(broker, job, step)))

@@ -220,6 +220,8 @@ enum gm_status gm_broker_job_read(const struct gm_broker *broker, struct gm_brok
     GM_TRY(noting_bytes(&noting, &job->recipe_root, &bytes, err));
     enum gm_status status = gm_recipe_decode(bytes, &job->recipe, err);
     if (status == GM_OK) {
+        if (job->twins)
+            job->recipe.replicate_ppm = GM_PPM;
         status = gm_recipe_programs_load(&job->recipe, &lookup, &job->programs, err);
         job->loaded = status == GM_OK;
         if (status == GM_OK)

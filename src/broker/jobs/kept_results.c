@@ -120,16 +120,20 @@ enum gm_status gm_broker_kept_ask(struct gm_broker *broker, const struct gm_msg_
     const struct gm_broker_job *job = gm_broker_job_seen(broker, ask->job);
     if (job == NULL)
         return gm_broker_no_job(broker);
-    if (job->past_count == 0)
+    const uint32_t delivered = gm_broker_delivered_step(broker, job);
+    size_t end = job->past_count;
+    while (end > 0 && job->past[end - 1]->id.step > delivered)
+        end--;
+    if (end == 0)
         return gm_broker_refuse(broker, GM_NOT_FOUND,
                                 "the job keeps no results that can be redone");
-    uint32_t step = gm_broker_past_newest(job);
+    uint32_t step = job->past[end - 1]->id.step;
     size_t count = past_count(job, step);
     uint8_t *results = gm_broker_out_room(broker->out, count * GM_KEPT_BYTES);
     if (results == NULL)
         return GM_NO_MEMORY;
     for (size_t i = 0; i < count; i++) {
-        const struct gm_broker_past *past = job->past[job->past_count - count + i];
+        const struct gm_broker_past *past = job->past[end - count + i];
         struct gm_hash name = gm_token_hash(gm_broker_text_view(&past->attestation));
         gm_store_u32(results + i * GM_KEPT_BYTES, past->id.index);
         memcpy(results + i * GM_KEPT_BYTES + 4, name.bytes, GM_ROOT_BYTES);

@@ -22,6 +22,7 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
+#include "broker/state/vouch.h"
 
 void gm_broker_unused_steps_refund(const struct gm_broker *broker, struct gm_broker_job *job,
                                    const struct gm_broker_segment *segment)
@@ -149,10 +150,12 @@ static enum gm_status losses_forget(struct gm_broker_job *job,
 }
 
 /* Records that no second run will confirm this segment any more. */
-static enum gm_status segment_mark_unconfirmed(struct gm_broker_job *job,
+static enum gm_status segment_mark_unconfirmed(const struct gm_broker *broker,
+                                               struct gm_broker_job *job,
                                                struct gm_broker_segment *segment)
 {
     const enum gm_broker_second_run second = segment->second;
+    const bool vouched = gm_broker_run_is_vouched(broker, job, segment);
     const uint32_t step = gm_broker_segment_step(segment);
     for (uint32_t at = step; at < step + gm_broker_segment_done(segment); at++) {
         if (gm_broker_recheck_is_unconfirmed(job, segment, at))
@@ -160,7 +163,7 @@ static enum gm_status segment_mark_unconfirmed(struct gm_broker_job *job,
     }
     segment->second = GM_BROKER_SECOND_NONE;
     gm_broker_segment_mark_changed(job, segment);
-    if (second == GM_BROKER_SECOND_NONE || second == GM_BROKER_SECOND_ZEROS ||
+    if (second == GM_BROKER_SECOND_NONE || second == GM_BROKER_SECOND_ZEROS || vouched ||
         segment->lease->task.kind == GM_TASK_EVALUATE ||
         !gm_broker_segment_is_in_weights(job, segment))
         return GM_OK;
@@ -197,7 +200,7 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
             gm_key_public_hex(hex, &lease->key), gm_broker_segment_done(segment),
             gm_text_s(gm_broker_segment_done(segment)), why));
     if (segment->adopted && gm_broker_is_diloco(job))
-        GM_TRY(segment_mark_unconfirmed(job, segment));
+        GM_TRY(segment_mark_unconfirmed(broker, job, segment));
     gm_broker_unused_steps_refund(broker, job, segment);
     GM_TRY(gm_broker_lease_void(broker, &lease->id));
     return segment_remove(broker, job, segment, true);
@@ -341,7 +344,7 @@ enum gm_status gm_broker_segment_close(struct gm_broker *broker, struct gm_broke
     /* A dispute is still open here only if the job has lost its blobs and cannot continue it. */
     if (gm_broker_challenger_of(job, segment) != NULL)
         GM_TRY(gm_broker_segment_mark_doubtful(broker, job, segment));
-    GM_TRY(segment_mark_unconfirmed(job, segment));
+    GM_TRY(segment_mark_unconfirmed(broker, job, segment));
     return gm_broker_segment_pay(broker, job, segment);
 }
 
@@ -382,6 +385,6 @@ enum gm_status gm_broker_segments_close(struct gm_broker *broker, struct gm_brok
             GM_TRY(gm_broker_segment_void(broker, job, run, "the job no longer needs it"));
     }
     for (size_t i = 0; job->recheck.closing && i < job->segments.count; i++)
-        GM_TRY(segment_mark_unconfirmed(job, job->segments.at[i]));
+        GM_TRY(segment_mark_unconfirmed(broker, job, job->segments.at[i]));
     return GM_OK;
 }

@@ -79,6 +79,9 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .reasons = reasons,
         .contestable = gm_broker_ended_by_claim(job),
         .single_steps = known.single,
+        .twins = known.twins,
+        .vouched_steps = known.vouched,
+        .withheld_steps = known.withheld,
         .moved_steps = known.moved,
         .stored_steps = known.stored,
         .trusted_steps = known.trusted,
@@ -147,17 +150,36 @@ static enum gm_status state_refuse(struct gm_broker *broker, const struct gm_bro
                                gm_broker_unit(job)->word, gm_text_s(job->kept_count), steps);
 }
 
+static enum gm_status withheld_refuse(struct gm_broker *broker, const struct gm_broker_job *job,
+                                      uint32_t delivered)
+{
+    const char *word = gm_broker_unit(job)->word;
+    if (delivered == 0)
+        return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
+                                   "the job has no weights that a second key has confirmed");
+    return gm_broker_out_error(
+        broker->out, broker->event->handle, GM_NOT_FOUND, 0,
+        "no second key has confirmed these weights; the last confirmed ones are those after %s %u",
+        word, delivered);
+}
+
 enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg_state_ask *ask)
 {
     const struct gm_broker_job *job = gm_broker_job_seen(broker, ask->job);
     if (job == NULL)
         return gm_broker_no_job(broker);
-    uint64_t step = ask->step == UINT64_MAX ? gm_broker_job_head(job) : ask->step;
-    if (ask->step == GM_STATE_BEST && (step = gm_broker_checkpoints_best(job, UINT32_MAX)) == 0)
+    const uint32_t head = gm_broker_job_head(job),
+                   delivered = gm_broker_delivered_step(broker, job);
+    uint64_t step = ask->step == UINT64_MAX ? delivered : ask->step;
+    if (delivered < head &&
+        (ask->step >= GM_STATE_BEST ? delivered == 0 : delivered < step && step <= head))
+        return withheld_refuse(broker, job, delivered);
+    if (ask->step == GM_STATE_BEST && (step = gm_broker_checkpoints_best(job, delivered)) == 0)
         return gm_broker_refuse(broker, GM_NOT_FOUND,
                                 "none of the job's checkpoints has a validation loss");
     const struct gm_broker_task *behind = gm_broker_job_behind(job);
-    if (ask->step == UINT64_MAX && behind != NULL && behind->state < GM_BROKER_COMMITTED)
+    if (ask->step == UINT64_MAX && step == head && behind != NULL &&
+        behind->state < GM_BROKER_COMMITTED)
         step = behind->id.step; /* the rest of the newest state has to be computed again */
     const struct gm_broker_kept *kept =
         step > UINT32_MAX ? NULL : gm_broker_kept_find(job, (uint32_t)step);

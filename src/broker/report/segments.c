@@ -17,6 +17,7 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "job/best.h"
+#include "message/assurance.h"
 
 static const char *stage_of(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_segment *segment, uint64_t mono_ms)
@@ -138,9 +139,6 @@ bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_bro
         gm_text_append(out, GM_WIRE_TEXT_MAX,
                        "; %u segment%s being replayed, %u waiting for another key",
                        checked - waiting, gm_text_s(checked - waiting), waiting);
-    if (gm_recipe_saves(&job->recipe) && (tip == NULL || waiting > 0))
-        gm_text_append(out, GM_WIRE_TEXT_MAX,
-                       "; workers that predate checkpoints cannot run its segments");
     if (job->failure[0] != '\0' && tip == NULL)
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; last failure: %.250s", job->failure);
     return true;
@@ -159,10 +157,12 @@ bool gm_broker_second_append(const struct gm_broker *broker, const struct gm_bro
         (void)snprintf(out + length, room,
                        "; the key of --second is banned, so only a trusted worker could finish the "
                        "job: otherwise cancel it, and submit it again");
-    else if (!supply->lacks_second)
+    else if (!supply->lacks_second && (gm_broker_is_nobody(&supply->lone) ||
+                                       !job->segments.chosen || gm_broker_segment_tip(job) != NULL))
         return false;
     else if (gm_broker_is_nobody(&supply->awaited))
-        (void)snprintf(out + length, room, "; no other key is connected that could repeat it");
+        (void)snprintf(out + length, room, "; no other key is connected that could repeat it%s",
+                       job->twins ? ": " GM_TWIN_WAYS_OUT : "");
     else
         (void)snprintf(
             out + length, room, "; its second key %.16s is not connected, or cannot run it%s%s",

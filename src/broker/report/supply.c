@@ -12,6 +12,7 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/vouch.h"
 
 enum {
     ROWS_BYTES = GM_SUPPLY_ROWS * GM_SUPPLY_ROW_BYTES
@@ -42,7 +43,8 @@ static uint64_t flops_per_s(const struct gm_broker *broker, const struct gm_msg_
 }
 
 static void row_write(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
-                      size_t owner, uint32_t number, uint8_t out[static GM_SUPPLY_ROW_BYTES])
+                      const struct gm_broker_job *job, size_t owner, uint32_t number,
+                      uint8_t out[static GM_SUPPLY_ROW_BYTES])
 {
     const struct gm_broker_peer *peer = broker->peers[owner];
     const struct gm_broker_slot *slot = &peer->slots[number];
@@ -50,6 +52,7 @@ static void row_write(const struct gm_broker *broker, const struct gm_msg_supply
     const uint64_t columns[GM_SUPPLY_COLUMNS] = {
         [GM_SUPPLY_OWNER] = owner,
         [GM_SUPPLY_TRUSTED] = peer->house,
+        [GM_SUPPLY_VOUCHED] = gm_broker_is_vouched(broker, job, &peer->key),
         [GM_SUPPLY_PROFILES] = slot->profiles | (UINT64_C(1) + slot->native)
                                                     << GM_SUPPLY_NATIVE_SHIFT,
         [GM_SUPPLY_MEMORY_BYTES] = slot->memory_bytes,
@@ -87,7 +90,7 @@ static void device_rows_add(const struct gm_broker *broker, const struct gm_msg_
             if (!holds || out->rows.size_bytes / GM_SUPPLY_ROW_BYTES == GM_SUPPLY_ROWS ||
                 (!trusted && peer->slots[slot].memory_bytes < ask->memory_bytes))
                 continue;
-            row_write(broker, ask, i, slot, rows + out->rows.size_bytes);
+            row_write(broker, ask, job, i, slot, rows + out->rows.size_bytes);
             out->rows.size_bytes += GM_SUPPLY_ROW_BYTES;
             rows[ROWS_BYTES + out->group_devices.size_bytes++] =
                 (uint8_t)gm_broker_group_count(broker, peer, slot);

@@ -20,7 +20,9 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "broker/state/vouch.h"
 #include "broker/verify/straggler.h"
+#include "rules/fit.h"
 #include "trust/audit_seed.h"
 
 enum {
@@ -73,16 +75,12 @@ static bool replica_fit(const struct gm_broker *broker, const struct gm_broker_j
      */
     if (first != NULL && first->price == 0 && job->restore.lost_nano != 0)
         return false;
-    /* Its own results may go to any other key: it is the one that all others' depend on. */
-    const struct gm_key_public *second = &job->segments.second.key;
-    if (job->recipe.replicate_ppm == GM_PPM && !gm_key_public_equal(key, second) &&
-        !gm_key_public_equal(&task->key, second))
+    if (gm_recipe_has_twins(&job->recipe) && !gm_key_public_equal(key, &task->checker))
         return false;
     return worker != NULL && !worker->banned && !gm_broker_is_house(broker, key) &&
            gm_broker_job_admits(broker, job, key) && gm_broker_serves(broker, key) &&
            !gm_key_public_equal(&task->key, key) &&
-           (gm_broker_is_named_second(job, key) ||
-            !gm_broker_key_is_new(broker, key, gm_broker_task_flops(job, task->id)));
+           !gm_broker_key_is_new(broker, job, key, gm_broker_task_flops(job, task->id));
 }
 
 /* Who does a replica is drawn, or whoever asks most often would get most: first a few keys may have
@@ -99,12 +97,55 @@ static bool is_drawn(const struct gm_broker *broker, const struct gm_broker_task
     return peers <= 1 || gm_audit_lot(broker->config.key, task->lease.bytes, key) % peers == 0;
 }
 
+/* Whether the fastest trusted worker keeps up with a device that computes the job's shards. */
+static bool house_keeps_up(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_key_public *key, uint32_t slot)
+{
+    const double trusted_ms = job->segments.supply.capacity.trusted_ms;
+    return trusted_ms == 0 ||
+           gm_fit_is_fast_enough((double)job->sizes.flops[GM_TASK_GRADIENT] * 1000 / trusted_ms,
+                                 gm_broker_slot_rate(broker, job, key, slot));
+}
+
+/* Whether a shard of a job with twins is left to its second key, since the trusted worker would
+   slow the job down. Only what no key is there to repeat falls to a slow one. */
+static bool awaits_second_key(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_broker_task *task)
+{
+    const struct gm_broker_lease *first = gm_broker_lease_find(broker, &task->lease);
+    if (!gm_recipe_has_twins(&job->recipe) || first == NULL ||
+        house_keeps_up(broker, job, &first->key, first->slot))
+        return false;
+    return replica_fit(broker, job, task, &task->checker) ||
+           (gm_broker_is_nobody(&task->checker) && job->segments.supply.shard_checker_count > 1);
+}
+
+/* Whether the key gets no shard of a job with twins, because its results pile up unconfirmed, or
+   only a slow trusted worker could repeat them. */
+static bool lacks_second_key(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_parked *request)
+{
+    if (!gm_broker_needs_twin(broker, job, &request->key) ||
+        gm_broker_key_is_new(broker, job, &request->key,
+                             gm_u64_max(1, job->sizes.flops[GM_TASK_GRADIENT])) ||
+        house_keeps_up(broker, job, &request->key, request->slot))
+        return false;
+    for (size_t i = 0; i < job->task_count && job->tasks[i]->id.step + REPLICA_STEPS <= job->step;
+         i++) {
+        if (job->tasks[i]->replica == GM_BROKER_REPLICA_DUE &&
+            gm_key_public_equal(&job->tasks[i]->key, &request->key))
+            return true;
+    }
+    return job->segments.supply.shard_checker_count < 2;
+}
+
 /* Nobody is here who may do the replica, or the job has gone on for long: the house does it, as a
    replay, since a result must not wait for a second operator for ever. */
 static bool replica_falls_to_house(const struct gm_broker *broker, const struct gm_broker_job *job,
                                    const struct gm_broker_task *task)
 {
-    if (task->replica != GM_BROKER_REPLICA_DUE || task->state != GM_BROKER_ACCEPTED)
+    if (task->replica != GM_BROKER_REPLICA_DUE || task->state != GM_BROKER_ACCEPTED ||
+        awaits_second_key(broker, job, task))
         return false;
     if (gm_broker_job_at_end(job) || gm_broker_job_wanted_step(job) != job->step ||
         job->step - task->id.step >= REPLICA_STEPS)
@@ -201,8 +242,7 @@ static bool task_due(const struct gm_broker *broker, const struct gm_broker_job 
     case REPLICA:
         return task->replica == GM_BROKER_REPLICA_DUE && task->state == GM_BROKER_ACCEPTED &&
                !task->replaying && replica_fit(broker, job, task, &request->key) &&
-               (gm_key_public_equal(&request->key, &job->segments.second.key) ||
-                is_drawn(broker, task, &request->key));
+               (gm_recipe_has_twins(&job->recipe) || is_drawn(broker, task, &request->key));
     case LATE:
         return (answer_late(broker, task) && !gm_key_public_equal(&task->key, &request->key)) ||
                gm_broker_may_take_over(broker, job, task, request);
@@ -268,9 +308,8 @@ static bool is_suspect(const struct gm_broker *broker, const struct gm_broker_jo
 static bool is_bound(const struct gm_broker_job *job, enum urgency urgency,
                      const struct gm_broker_parked *request)
 {
-    return !request->house &&
-           (job->recipe.site_count > 0 ||
-            (urgency == REPLICA && gm_key_public_equal(&request->key, &job->segments.second.key)));
+    return !request->house && (job->recipe.site_count > 0 ||
+                               (urgency == REPLICA && gm_recipe_has_twins(&job->recipe)));
 }
 
 static struct gm_broker_task *job_pick(const struct gm_broker *broker,
@@ -292,7 +331,8 @@ static struct gm_broker_task *job_pick(const struct gm_broker *broker,
         (urgency != REPLAY && urgency != REPLICA && found != gm_broker_job_behind(job) &&
          gm_broker_job_diverged(job) != NULL))
         return NULL;
-    if (urgency == GRADIENT && gm_broker_shards_withheld(broker, job, request))
+    if (urgency == GRADIENT &&
+        (gm_broker_shards_withheld(broker, job, request) || lacks_second_key(broker, job, request)))
         return NULL;
     if (is_bound(job, urgency, request) ? !gm_broker_slot_keeps_up(broker, job, request)
                                         : gm_broker_disk_is_taken(broker, job, request))

@@ -30,6 +30,7 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "job/move.h"
+#include "message/assurance.h"
 #include "trust/blake3/blake3.h"
 
 /* A function of who submits and the request's id: repeated, it names the same job. */
@@ -50,6 +51,15 @@ static bool second_warns(const struct gm_broker *broker, const struct gm_broker_
                    "the key of --second is not connected as a worker that can run this job");
     return job->segments.second.choice == GM_SECOND_NAMED &&
            !gm_broker_key_can_run(broker, job, &job->segments.second.key);
+}
+
+static bool twin_warns(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+{
+    (void)snprintf(out, GM_WIRE_TEXT_MAX,
+                   "only one key can run this job, and each step needs two, so it %s: %s",
+                   job->segments.chosen ? "waits" : "is left to the trusted workers",
+                   GM_TWIN_WAYS_OUT);
+    return !gm_broker_is_nobody(&job->segments.supply.lone);
 }
 
 /* A step keeps the state that it reads until the one that it writes is whole. */
@@ -75,7 +85,7 @@ static enum gm_status submitted_reply(struct gm_broker *broker, struct gm_broker
     memcpy(reply.submitted.job, job->id.bytes, GM_ID_BYTES);
     if (job->state == GM_JOB_RUNNING && !job->broken &&
         (disk_warns(broker, job, warning) || gm_broker_choice_warns(broker, job, warning) ||
-         second_warns(broker, job, warning)))
+         twin_warns(job, warning) || second_warns(broker, job, warning)))
         GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(warning), &reply.submitted.warning));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
@@ -229,10 +239,8 @@ static enum gm_status second_name(const struct gm_broker *broker, struct gm_brok
                                   struct gm_bytes key, struct gm_error *err)
 {
     struct gm_broker_second_key *second = &job->segments.second;
-    if (job->recipe.replicate_ppm != GM_PPM || !gm_segment_suits(gm_broker_segment_recipe(job)))
-        return gm_error_set(
-            err, GM_REFUSED,
-            "a second key needs \"replicate\": 1 in \"verify\", and an exact profile");
+    if (!gm_recipe_has_twins(&job->recipe) || !gm_segment_suits(gm_broker_segment_recipe(job)))
+        return gm_error_set(err, GM_REFUSED, "a second key needs twins, and an exact profile");
     second->choice = GM_SECOND_NAMED;
     memcpy(second->key.bytes, key.data, GM_KEY_BYTES);
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &second->key);
@@ -271,6 +279,7 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
     job->owner = broker->event->peer;
     job->recipe_root = move->recipe;
     job->state = GM_JOB_RUNNING;
+    job->twins = submit->twins != 0;
     job->losses.first = job->losses.last = job->losses.validation = UINT32_MAX;
     GM_TRY(gm_broker_buyer_get(broker, &job->owner, &job->buyer));
     gm_broker_priority_set(broker, job, submit->priority);
@@ -285,6 +294,8 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
         status = gm_error_set(&err, GM_REFUSED,
                               "%s needs segments, which this broker's operator has turned off",
                               job->recipe.fed ? "a fed job" : "DiLoCo");
+    if (status == GM_OK && job->twins && !gm_profile_is_exact(job->recipe.profile))
+        status = gm_error_set(&err, GM_REFUSED, "twins need an exact profile");
     if (status == GM_OK && submit->second.size_bytes != 0)
         status = second_name(broker, job, submit->second, &err);
     if (status == GM_OK) {

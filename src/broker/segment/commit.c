@@ -409,7 +409,7 @@ static enum gm_status final_attestation_check(const struct gm_broker *broker,
 static bool may_upload_partial_state(const struct gm_broker_job *job,
                                      const struct gm_broker_segment *run)
 {
-    return gm_broker_is_parallel_replay(job, run) && job->recipe.replicate_ppm == GM_PPM &&
+    return gm_broker_is_parallel_replay(job, run) && gm_recipe_has_twins(&job->recipe) &&
            !run->finish && !run->diverged && gm_broker_segment_done(run) < run->plan.count;
 }
 

@@ -7,6 +7,7 @@
 #include "broker/segment/diloco_plan.h"
 #include "broker/segment/divergence.h"
 #include "broker/state/table.h"
+#include "broker/state/vouch.h"
 
 /* Turns a run that lost the race into a replay of the winner. Its steps were real work, and the
    winner's hash chain shows whether they were right. */
@@ -46,6 +47,8 @@ enum gm_status gm_broker_diloco_result_accept(struct gm_broker *broker, struct g
                                           .root_count = GM_REPLICA_OUTPUTS};
     GM_TRY(gm_broker_result_take(task, lease, &given));
     task->state = GM_BROKER_ACCEPTED;
+    if (gm_broker_run_is_vouched(broker, job, segment))
+        task->replica = GM_BROKER_REPLICA_VOUCHED;
     gm_broker_text_fini(&segment->roots);
     return gm_broker_job_follow(job, task);
 }

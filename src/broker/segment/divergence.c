@@ -11,6 +11,7 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "broker/state/vouch.h"
 #include "trust/blake3/blake3.h"
 
 /* Stores a claim of NaN as a run with an unpaid lease of its own, since the segment's lease ends
@@ -63,7 +64,7 @@ enum gm_status gm_broker_nan_claim_note(struct gm_broker *broker, struct gm_brok
     const uint32_t step = gm_broker_unit(job)->chained ? job->step : segment->plan.first;
     const bool established = gm_broker_is_established(broker, job, key);
     const bool open = gm_broker_divergence_claimed(job);
-    const bool confirms = gm_broker_buyer_trusts(broker, job, key);
+    const bool confirms = gm_broker_is_vouched(broker, job, key);
     if (!established)
         gm_broker_job_stall_record(job, key);
     if (open &&
@@ -121,9 +122,10 @@ enum gm_status gm_broker_divergence_settle(struct gm_broker *broker, struct gm_b
                    gm_broker_unit(job)->preposition, gm_broker_unit(job)->word,
                    job->step + gm_broker_unit(job)->first_number,
                    !confirmed ? "which nobody has confirmed; gradmill recheck tries again"
-                   : gm_broker_is_house(broker, &all->claimant) ? "as a trusted worker says"
-                   : gm_broker_is_named_second(job, &all->claimant)
-                       ? "as its second key says"
+                   : gm_broker_is_house(broker, &all->claimant)     ? "as a trusted worker says"
+                   : gm_broker_is_named_second(job, &all->claimant) ? "as its second key says"
+                   : gm_broker_is_vouched(broker, job, &all->claimant)
+                       ? "as a vouched key says"
                        : "as the drawn keys agree; gradmill recheck contests that");
     return gm_broker_job_end(broker, job, GM_JOB_DIVERGED, text);
 }

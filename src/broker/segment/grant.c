@@ -10,6 +10,7 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
+#include "broker/state/vouch.h"
 #include "trust/blake3/blake3.h"
 
 enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
@@ -36,7 +37,7 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
         segment->checks = offer->other->lease->id;
     else if (offer->other != NULL)
         segment->follows = offer->other->lease->id;
-    if (plan->purpose == GM_SEGMENT_TRAIN && job->recipe.replicate_ppm == GM_PPM && !request->house)
+    if (plan->purpose == GM_SEGMENT_TRAIN && gm_broker_needs_twin(broker, job, &request->key))
         segment->second = GM_BROKER_SECOND_REQUIRED;
     if (segment->second == GM_BROKER_SECOND_REQUIRED)
         /* Resetting this timestamp makes the broker draw the segment's checker now. */

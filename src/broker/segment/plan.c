@@ -27,6 +27,7 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "broker/state/vouch.h"
 #include "rules/fit.h"
 #include "rules/length.h"
 
@@ -70,11 +71,12 @@ static bool is_last_step(const struct gm_broker_job *job, uint32_t step)
 /* Returns the step at which a segment from `first` must end at the latest. Besides the job's own
    limits, it ends where a twin that can check it does, and in a recheck where its state can be
    compared. */
-static uint32_t segment_end_max(const struct gm_broker_job *job,
+static uint32_t segment_end_max(const struct gm_broker *broker, const struct gm_broker_job *job,
                                 const struct gm_broker_parked *request, uint32_t first)
 {
     const struct gm_broker_segment *twin = gm_broker_twin_at(job, first);
-    const bool checked = !request->house && job->recipe.replicate_ppm != GM_PPM &&
+    const bool checked = !gm_broker_is_vouched(broker, job, &request->key) &&
+                         !gm_recipe_has_twins(&job->recipe) &&
                          job->segments.supply.capacity.segment_devices > 1;
     uint32_t end = gm_length_segment_end_step_max(
         &job->recipe, first, gm_broker_loss_curve_last_step(job, first), checked);
@@ -101,16 +103,17 @@ static uint32_t steps_wanted(const struct gm_broker *broker, const struct gm_bro
                                   .upload_ms = gm_broker_segment_upload_ms(
                                       broker, &request->key, request->slot, job->sizes.state_bytes),
                                   .first = first,
-                                  .end_max = segment_end_max(job, request, first),
+                                  .end_max = segment_end_max(broker, job, request, first),
                                   .steps_max = most});
 }
 
 /* Returns how many of `count` steps the job's budget covers. */
 static uint32_t steps_affordable(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 uint32_t first, uint32_t count, uint64_t price)
+                                 const struct gm_key_public *key, uint32_t first, uint32_t count,
+                                 uint64_t price)
 {
     const uint64_t spare =
-        gm_broker_spare_nano(broker, job) / (job->recipe.replicate_ppm == GM_PPM ? 2 : 1);
+        gm_broker_spare_nano(broker, job) / (gm_broker_needs_twin(broker, job, key) ? 2 : 1);
     while (count > 0 && gm_broker_steps_nano(job, first, count, price) > spare)
         count -= count / 16 + 1;
     return count;
@@ -192,7 +195,8 @@ static bool slot_may_take_segment(const struct gm_broker *broker, const struct g
         gm_key_public_equal(&request->key, &all->suspect) || (worker != NULL && worker->faults > 0);
     const bool claimed = gm_broker_divergence_claimed(job);
     if (!gm_broker_segment_fits(broker, job, request) ||
-        (claimed && !gm_broker_may_test_nan_claim(broker, job, &request->key)))
+        (claimed ? !gm_broker_may_test_nan_claim(broker, job, &request->key)
+                 : gm_key_public_equal(&request->key, &all->supply.lone)))
         return false;
     if (claimed ? !gm_broker_slot_keeps_up(broker, job, request)
                 : gm_broker_disk_is_taken(broker, job, request))
@@ -433,7 +437,7 @@ static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *jo
         .plan = {.recipe = job->recipe_root,
                  .purpose = GM_SEGMENT_TRAIN,
                  .first = first,
-                 .count = steps_affordable(broker, job, first, count, price),
+                 .count = steps_affordable(broker, job, &request->key, first, count, price),
                  .audit_ppm = probation ? GM_PPM : ppm,
                  .state_count = job->recipe.state_count,
                  .state = tip == NULL ? gm_broker_kept_find(job, first)->roots
@@ -448,14 +452,15 @@ static bool diloco_task_offer(const struct gm_broker *broker, struct gm_broker_j
                               struct gm_broker_segment_offer *out)
 {
     const struct gm_broker_task *task = gm_broker_diloco_pick(broker, job, request, replicas);
-    if (task == NULL || gm_broker_disk_is_taken(broker, job, request))
+    if (task == NULL || gm_broker_disk_is_taken(broker, job, request) ||
+        gm_key_public_equal(&request->key, &job->segments.supply.lone))
         return false;
     *out = (struct gm_broker_segment_offer){.job = job,
                                             .plan = gm_broker_diloco_plan(job, task->id),
                                             .price = gm_broker_segment_price(broker, job)};
     out->plan.audit_ppm = audit_ppm(broker, job, request);
-    return steps_affordable(broker, job, out->plan.first, out->plan.count, out->price) ==
-           out->plan.count;
+    return steps_affordable(broker, job, &request->key, out->plan.first, out->plan.count,
+                            out->price) == out->plan.count;
 }
 
 /* Offers a DiLoCo replica, or else an evaluation, which is given out even if no replica can be. */

@@ -13,6 +13,7 @@
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "broker/state/vouch.h"
 #include "rules/audit.h"
 #include "trust/audit_seed.h"
 
@@ -275,7 +276,8 @@ static enum gm_status audit_verdict_apply(struct gm_broker *broker, struct gm_br
                                                                        : GM_BROKER_SECOND_NONE;
     if (second > segment->second && segment->plan.purpose == GM_SEGMENT_TRAIN)
         segment->second = second;
-    segment->owed |= checked->limited && segment->second != GM_BROKER_SECOND_NONE;
+    segment->owed |= checked->limited && segment->second != GM_BROKER_SECOND_NONE &&
+                     !gm_broker_run_is_vouched(broker, job, segment);
     segment->audits += second == GM_BROKER_SECOND_NONE;
     job->zero_audits += checked->idle;
     job->dirty |= checked->idle;

@@ -18,6 +18,7 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "broker/state/vouch.h"
 
 /* ---- audits that find mostly zeros ---- */
 
@@ -304,6 +305,27 @@ static bool is_paid_early(const struct gm_broker_job *job, const struct gm_broke
            !gm_broker_run_contradicted(job, segment);
 }
 
+/* Ends a segment's wait for its twin, because the operator has come to vouch for its worker. */
+static enum gm_status twin_waive(struct gm_broker_job *job, struct gm_broker_segment *segment)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
+    segment->second = GM_BROKER_SECOND_NONE;
+    gm_broker_segment_mark_changed(job, segment);
+    if (lease->task.kind != GM_TASK_GRADIENT || !gm_broker_segment_is_in_weights(job, segment))
+        return GM_OK;
+    if (gm_broker_unit(job)->chained) {
+        for (uint32_t step = segment->plan.first; step < gm_broker_segment_end(segment); step++)
+            GM_TRY(gm_broker_provenance_vouch(job, step));
+        return GM_OK;
+    }
+    if (task == NULL || !gm_broker_id_equal(&task->lease, &lease->id))
+        return gm_broker_provenance_vouched_mark(job, lease->task.step);
+    task->replica = GM_BROKER_REPLICA_VOUCHED;
+    gm_broker_mark_set(&task->mark);
+    return GM_OK;
+}
+
 enum gm_status gm_broker_adopted_segment_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                                 struct gm_broker_segment *segment, bool *changed)
 {
@@ -313,6 +335,10 @@ enum gm_status gm_broker_adopted_segment_settle(struct gm_broker *broker, struct
         GM_TRY(gm_broker_lease_settle(broker, segment->lease, GM_SETTLE_SEGMENT));
     if (may_be_contradicted(job, segment))
         return GM_OK;
+    if (segment->second == GM_BROKER_SECOND_REQUIRED &&
+        !gm_broker_needs_twin(broker, job, &segment->lease->key) &&
+        gm_broker_second_run_wanted(broker, job, segment))
+        GM_TRY(twin_waive(job, segment));
     if (segment->second == GM_BROKER_SECOND_ZEROS)
         return zero_segment_settle(broker, job, segment, changed);
     *changed =

@@ -28,6 +28,7 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
+#include "broker/state/vouch.h"
 #include "rules/length.h"
 
 /* ---- adoption: the job continues from a segment's state ---- */
@@ -69,7 +70,9 @@ static enum gm_status step_provenance_record(const struct gm_broker *broker,
         GM_TRY(gm_broker_provenance_record(job, step, &head.state));
         GM_TRY(gm_broker_provenance_author_add(broker, job, step, &segment->lease->key, false));
         if (!gm_broker_is_house(broker, &segment->lease->key))
-            GM_TRY(gm_broker_provenance_unconfirmed_mark(job, step));
+            GM_TRY(gm_broker_run_is_vouched(broker, job, segment)
+                       ? gm_broker_provenance_vouched_mark(job, step)
+                       : gm_broker_provenance_unconfirmed_mark(job, step));
     }
     return GM_OK;
 }
@@ -131,12 +134,15 @@ static void verification_record(struct gm_broker *broker, struct gm_broker_job *
     const uint32_t owed_ppm = gm_broker_owed_ppm(broker, job);
     /* Only a priced job makes the replay mandatory. An unpriced one has no pay to withhold, and may
        run on a single machine, where waiting for a second worker would stall it. */
-    segment->owed |= lot < owed_ppm && job->budget.priced;
+    const bool vouched = gm_broker_run_is_vouched(broker, job, segment);
+    segment->owed |= lot < owed_ppm && job->budget.priced && !vouched;
+    const bool picked =
+        replayed || lot < owed_ppm + gm_u64_max(job->recipe.replay_ppm + job->recipe.replicate_ppm,
+                                                gm_broker_tokens_replay_ppm(job, segment));
     if (segment->second == GM_BROKER_SECOND_NONE &&
-        (replayed || is_contradicted(job, segment) || recomputes_disputed_steps(job, segment) ||
-         gm_broker_decides_lost_dispute(broker, segment) ||
-         lot < owed_ppm + gm_u64_max(job->recipe.replay_ppm + job->recipe.replicate_ppm,
-                                     gm_broker_tokens_replay_ppm(job, segment))))
+        ((picked && !vouched) || is_contradicted(job, segment) ||
+         recomputes_disputed_steps(job, segment) ||
+         gm_broker_decides_lost_dispute(broker, segment)))
         segment->second = GM_BROKER_SECOND_DRAWN;
 }
 
@@ -180,7 +186,7 @@ static void segment_mark_adopted(struct gm_broker *broker, struct gm_broker_job 
     broker->offers_serial++;
     if (segment->plan.audit_ppm != GM_PPM && gm_broker_segment_done(segment) > 0)
         job->segments.stalls = 0;
-    if (segment->second != GM_BROKER_SECOND_NONE || job->recipe.replicate_ppm == GM_PPM)
+    if (segment->second != GM_BROKER_SECOND_NONE || gm_recipe_has_twins(&job->recipe))
         /* Resetting this timestamp makes the broker draw a checker now. */
         job->segments.supply.mono_ms = 0;
     segment->waits_mono_ms = job->segments.progress_mono_ms = broker->event->now.mono_ms;
@@ -245,6 +251,9 @@ static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_
     if (gm_broker_is_house(broker, &segment->lease->key))
         GM_TRY(gm_broker_lost_disputes_judge(broker, segment));
     segment->rechecks = gm_broker_job_repeats(job);
+    /* The operator may have stopped vouching for the key since its lease began. */
+    if (gm_broker_needs_twin(broker, job, &segment->lease->key))
+        segment->second = GM_BROKER_SECOND_REQUIRED;
     return (gm_broker_unit(job)->chained ? segment_adopt : diloco_run_adopt)(broker, job, segment);
 }
 

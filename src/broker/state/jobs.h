@@ -37,6 +37,7 @@ enum gm_broker_replica {
     GM_BROKER_REPLICA_RUNNING = 2,
     GM_BROKER_REPLICA_AGREED = 3,
     GM_BROKER_REPLICA_DISPUTED = 4, /* The two results differ, and a trusted worker decides. */
+    GM_BROKER_REPLICA_VOUCHED = 5,  /* None is needed, since somebody vouches for the worker. */
 };
 
 struct gm_broker_task {
@@ -54,6 +55,9 @@ struct gm_broker_task {
     enum gm_broker_replica replica;
     /* The duplicate run's lease, while `replica` is RUNNING or DISPUTED. */
     struct gm_broker_id replica_lease;
+    /* While `replica` is DUE in a job with twins, the key that is to run it, or zeros. This is not
+       stored. */
+    struct gm_key_public checker;
     struct gm_key_public confirmer; /* A second worker that signed the same result, or zeros. */
     struct gm_key_public key;       /* From COMMITTED on, the worker that signed the result. */
     /* From COMMITTED on, whether the result commits to its intermediate tensors, in `trace`. */
@@ -119,6 +123,7 @@ struct gm_broker_provenance {
     uint64_t doubtful; /* A bit set of the steps whose result may be wrong. */
     uint64_t stale;    /* The doubtful steps whose input state has been replaced. */
     uint64_t single;   /* Steps with a result that only one untrusted worker computed. */
+    uint64_t vouched;  /* Steps with a result that only one vouched key computed. */
     /* The Merkle root of the state after each step, or zeros if it is unknown. */
     struct gm_hash roots[GM_BROKER_PROVENANCE_STEPS];
     struct gm_broker_author *authors;
@@ -267,6 +272,9 @@ struct gm_broker_job {
     struct gm_broker_text payees;
     /* The keys and groups that may compute the job (members.h), or empty for anybody. */
     struct gm_broker_text workers;
+    /* The job was submitted with twins, and withholds each step until a second key has confirmed it
+       or somebody vouches for its worker. `recipe` in memory then has the share 1 of replicas. */
+    bool twins;
     char text[GM_WIRE_TEXT_MAX];       /* The reason why the job ended. */
     struct gm_broker_marks *marks;     /* The broker's list of changed objects. */
     struct gm_broker_job_index *index; /* The broker's index of jobs. */

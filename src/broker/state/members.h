@@ -20,6 +20,7 @@ struct gm_broker_member {
     /* The operator has banned the key. A ban for proven cheating is in gm_broker_worker. */
     bool banned;
     bool removed;
+    bool vouched; /* The operator vouches for the key's results (vouch.h). */
     /* The operator's settings for this key, where 0 means the broker's default. */
     uint64_t weight; /* The key's weight in fair-share scheduling. */
     uint64_t jobs_max, stage_bytes_max, requests_per_s;
@@ -37,6 +38,7 @@ struct gm_broker_invitation {
     char name[GM_MEMBER_NAME_SIZE], groups[GM_MEMBER_GROUPS_SIZE];
     uint64_t roles, uses, used, expires_unix_ms;
     bool revoked;
+    bool vouches; /* The operator vouches for each key that redeems it. */
     uint64_t version, first_version;
 };
 

@@ -1,4 +1,5 @@
 #include "broker/state/query.h"
+#include "broker/state/vouch.h"
 
 #include <assert.h>
 #include <string.h>
@@ -106,12 +107,13 @@ bool gm_broker_key_has_unanswered_audit(const struct gm_broker *broker,
     return false;
 }
 
-bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_key_public *key,
-                          uint64_t flops)
+bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_key_public *key, uint64_t flops)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
     uint64_t verified = worker == NULL ? 0 : worker->verified_flops;
-    return verified / flops < broker->config.replay_first;
+    return verified / flops < broker->config.replay_first &&
+           !gm_broker_is_vouched(broker, job, key);
 }
 
 bool gm_broker_is_recent(const struct gm_broker *broker, uint64_t heard_mono_ms, uint64_t mono_ms)

@@ -48,8 +48,8 @@ bool gm_broker_key_has_unanswered_audit(const struct gm_broker *broker,
 
 /* Returns whether the key's verified work is less than config.replay_first tasks of `flops`
    each. */
-bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_key_public *key,
-                          uint64_t flops);
+bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_key_public *key, uint64_t flops);
 /* Returns whether a worker that was last heard at `heard_mono_ms` has not timed out yet. */
 bool gm_broker_is_recent(const struct gm_broker *broker, uint64_t heard_mono_ms, uint64_t mono_ms);
 /* Whether the device waits for a task, or has a lease whose heartbeats are not overdue. */

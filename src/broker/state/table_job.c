@@ -76,6 +76,9 @@ void gm_broker_job_free(struct gm_broker_job *job)
     gm_broker_text_fini(&job->workers);
     gm_buf_fini(&job->losses.curve);
     gm_mem_free((void *)job->segments.at);
+    for (size_t i = 0; i < job->segments.second.pair_count; i++)
+        gm_mem_free(job->segments.second.pairs[i]);
+    gm_mem_free((void *)job->segments.second.pairs);
     gm_mem_free(job->tasks);
     gm_mem_free(job->kept);
     gm_mem_free(job->federation.sites);

@@ -16,6 +16,8 @@ uint32_t gm_broker_replica_ppm(const struct gm_broker *broker, const struct gm_b
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
     uint64_t times = worker == NULL ? 0 : worker->verified_flops / flops;
     uint32_t least = broker->config.replica_ppm_min;
+    if (gm_recipe_has_twins(&job->recipe))
+        return GM_PPM;
     if (least == 0)
         return 0;
     if (job->recipe.replicate_ppm > least)

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "broker/billing/settle.h"
-#include "broker/devices/second_key.h"
+#include "broker/devices/pairs.h"
 #include "broker/devices/sites.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/kept_results.h"
@@ -13,6 +13,7 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
+#include "broker/state/vouch.h"
 #include "broker/verify/result.h"
 #include "job/best.h"
 
@@ -35,19 +36,24 @@ void gm_broker_replay_draw(struct gm_broker *broker, struct gm_broker_job *job,
        that nobody looks. */
     if (!gm_profile_is_exact(gm_graph_profile(&job->recipe, lease->task.kind)))
         return;
-    const uint32_t owed_ppm = gm_broker_owed_ppm(broker, job);
+    const bool vouched = gm_broker_is_vouched(broker, job, &lease->key);
+    const uint32_t owed_ppm = vouched ? 0 : gm_broker_owed_ppm(broker, job);
     /* A twin's pay depends on the step, and it could not dispute a shard. */
-    if (task->diverged || gm_broker_key_is_new(broker, &lease->key, flops) ||
+    if (task->diverged || gm_broker_key_is_new(broker, job, &lease->key, flops) ||
         gm_broker_twin_at(job, lease->task.step) != NULL ||
         (owed_ppm > 0 && chance(broker, owed_ppm)))
         task->replay = GM_BROKER_FORCED;
+    else if (vouched)
+        task->replica = GM_BROKER_REPLICA_VOUCHED;
     else if (chance(broker, job->recipe.replay_ppm))
         task->replay = GM_BROKER_DRAWN;
     else if (chance(broker, gm_broker_replica_ppm(broker, job, &lease->key, flops)))
         task->replica = GM_BROKER_REPLICA_DUE;
-    if (task->replica == GM_BROKER_REPLICA_DUE && job->recipe.replicate_ppm == GM_PPM &&
-        gm_broker_is_nobody(&job->segments.second.key))
-        job->segments.supply.mono_ms = 0; /* its second key is drawn now */
+    if (task->replica == GM_BROKER_REPLICA_DUE && gm_recipe_has_twins(&job->recipe)) {
+        task->checker = gm_broker_pair_second(job, &lease->key);
+        if (gm_broker_is_nobody(&task->checker))
+            job->segments.supply.mono_ms = 0; /* its second key is drawn now */
+    }
     job->news = true;
 }
 
@@ -56,7 +62,8 @@ void gm_broker_replay_draw(struct gm_broker *broker, struct gm_broker_job *job,
 static void left_note(const struct gm_broker *broker, struct gm_broker_task *task,
                       const struct gm_broker_lease *lease)
 {
-    if (task->replay != GM_BROKER_UNSEEN || gm_broker_is_house(broker, &task->key) ||
+    if (task->replay != GM_BROKER_UNSEEN || task->replica == GM_BROKER_REPLICA_VOUCHED ||
+        gm_broker_is_house(broker, &task->key) ||
         !gm_broker_unanswered_task(broker, &lease->task_name))
         return;
     task->replay = GM_BROKER_FORCED;

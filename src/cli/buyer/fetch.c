@@ -29,7 +29,8 @@ void gm_cli_weights_print(const gradmill_record *fetched, bool json, bool with_a
         gm_fields_print(
             fetched,
             "step replicas inner_steps params doubtful_steps single_steps disputes disputed_steps "
-            "second_key assurance confirmed_steps trusted_steps unrecorded_steps "
+            "second_key assurance confirmed_steps trusted_steps unrecorded_steps vouched_steps "
+            "withheld_steps "
             "loss_validation best_step best_loss_validation loss_validation_first update_kept "
             "unaudited unaudited_replays lost_rounds doubt_kept");
         gm_job_cost_print_fields(fetched);

@@ -152,7 +152,8 @@ static void job_print_json(const gradmill_record *job)
     gm_job_cost_print_fields(job);
     gm_fields_print(job, "kept_until setback waits waiting needs_credits needs_owner nan_claimed "
                          "single_steps disputes disputed_steps second_key assurance "
-                         "confirmed_steps trusted_steps unrecorded_steps working real_tokens_per_s "
+                         "confirmed_steps trusted_steps unrecorded_steps vouched_steps "
+                         "withheld_steps working real_tokens_per_s "
                          "unaudited unaudited_replays lost_rounds usable");
     (void)printf("}\n");
 }

@@ -91,8 +91,15 @@ static enum gm_status verify_parse(struct gm_job *job, const json_t *object, str
     };
     if (object == NULL)
         return GM_OK;
+    job->verify.replicate_given = json_is_number(json_object_get(object, "replicate"));
     return gm_json_read(job->doc, object, "verify", fields, GM_FIELD_COUNT(fields), &job->verify,
                         err);
+}
+
+bool gm_job_has_twins(const struct gm_job *job)
+{
+    return gm_profile_is_exact(job->profile) &&
+           (!job->verify.replicate_given || job->verify.replicate == 1);
 }
 
 static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)

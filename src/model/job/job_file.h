@@ -72,6 +72,7 @@ struct gm_job_train {
 struct gm_job_verify {
     double replay;    /* share of results that the house computes again */
     double replicate; /* share that is given to a second operator too */
+    bool replicate_given;
     uint64_t samples; /* tiles of every audit at least; 0: as many as the broker takes */
 };
 
@@ -145,6 +146,10 @@ char *gm_job_start_path(const struct gm_job *job) GM_MUST_USE;
 /* Whether DPO's reference model needs a frozen copy of the starting parameters. A new adapter
    changes nothing, so its reference is the base alone, unless it takes a layer from int8 to f32. */
 bool gm_job_has_reference_copy(const struct gm_job *job);
+
+/* Whether a broker has every step of the job computed under two keys. That needs an exact profile,
+   and is the default. */
+bool gm_job_has_twins(const struct gm_job *job);
 
 /* Chooses what was left open until the number of samples is known. */
 void gm_job_complete(struct gm_job *job, uint64_t sample_count);

@@ -117,6 +117,9 @@ double gm_composed_real_share(const struct gm_composed *composed);
 /* The operations of all the job's gradient tasks. */
 double gm_composed_training_operations(const struct gm_composed *composed);
 
+/* As gm_job_has_twins, also for a job that was saved from another broker, and has only a recipe. */
+bool gm_composed_has_twins(const struct gm_composed *composed);
+
 /* Bytes of all parameters, and of parameters and optimizer state. */
 uint64_t gm_composed_state_bytes(const struct gm_composed *composed);
 

@@ -179,6 +179,7 @@ const struct gm_schema_field gm_broker_job_fields[] = {
     JOB(45, zero_audits, UINT, .optional = true),
     GM_SCHEMA_GROUP(46, "kept_doubt", kept_doubt_fields, .optional = true),
     JOB(47, federation.needs_all_rounds, BIT, .optional = true),
+    JOB(48, twins, BIT, .optional = true),
     GM_SCHEMA_END,
 };
 
@@ -225,7 +226,7 @@ const struct gm_schema_field gm_broker_task_fields[] = {
     TASK(4, replay_lease, BYTES, .flag = OF_TASK(replaying)),
     TASK(5, key, BYTES, .exists = task_has_result),
     TASK(6, roots, &gm_schema_hashes, .exists = task_has_result, .count = OF_TASK(root_count)),
-    TASK(7, replica, UINT, .exists = task_has_result, .max = GM_BROKER_REPLICA_DISPUTED),
+    TASK(7, replica, UINT, .exists = task_has_result, .max = GM_BROKER_REPLICA_VOUCHED),
     TASK(8, replica_lease, BYTES, .exists = task_has_second_lease),
     TASK(9, trace, BYTES, .flag = OF_TASK(traced)),
     TASK(10, doubt, BYTES, .flag = OF_TASK(doubted)),

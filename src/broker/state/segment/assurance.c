@@ -40,7 +40,11 @@ static void results_add(const struct gm_broker *broker, const struct gm_broker_j
             continue;
         const struct gm_broker_worker *confirmer = gm_broker_worker_find(broker, &task->confirmer);
         steps->unverified |= step;
-        *(confirmer == NULL || confirmer->banned ? &steps->single : &steps->confirmed) |= step;
+        if (confirmer != NULL && !confirmer->banned)
+            steps->confirmed |= step;
+        else
+            *(task->replica == GM_BROKER_REPLICA_VOUCHED ? &steps->vouched : &steps->single) |=
+                step;
     }
     for (size_t i = 0; gm_broker_is_diloco(job) && i < job->segments.count; i++) {
         const struct gm_broker_segment *replica = job->segments.at[i];
@@ -99,6 +103,34 @@ uint32_t gm_broker_first_doubtful_step(const struct gm_broker *broker,
     return gm_broker_job_head(job);
 }
 
+/* A job is done only when all its steps are confirmed. The steps that came with a moved state are
+   the buyer's own. */
+uint32_t gm_broker_first_withheld_step(const struct gm_broker *broker,
+                                       const struct gm_broker_job *job)
+{
+    const uint32_t head = gm_broker_job_head(job);
+    for (size_t i = 0; job->twins && job->state != GM_JOB_DONE && i < job->provenance_count; i++) {
+        const uint32_t first = job->provenance[i]->number * STEPS;
+        const struct gm_broker_standing_steps steps =
+            block_evaluate(broker, job, job->provenance[i]);
+        const uint64_t withheld = steps.single & ~steps.doubtful & steps_before_mask(first, head) &
+                                  ~steps_before_mask(first, job->segments.moved_steps);
+        if (withheld != 0)
+            return first + (uint32_t)__builtin_ctzll(withheld);
+    }
+    return head;
+}
+
+uint32_t gm_broker_delivered_step(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const uint32_t end = gm_broker_first_withheld_step(broker, job);
+    for (size_t i = job->kept_count; i-- > 0;) {
+        if (job->kept[i]->step <= end)
+            return job->kept[i]->step;
+    }
+    return end;
+}
+
 static struct gm_broker_assured verified_steps(const struct gm_broker_job *job, uint32_t first,
                                                struct gm_broker_standing_steps steps)
 {
@@ -106,7 +138,9 @@ static struct gm_broker_assured verified_steps(const struct gm_broker_job *job, 
                           ~steps_before_mask(first, job->segments.moved_steps);
     const uint64_t sound = here & ~steps.single & ~steps.doubtful,
                    trusted = here & trusted_steps(steps);
-    return (struct gm_broker_assured){here, sound, trusted, sound & steps.confirmed & ~trusted};
+    const uint64_t vouched = sound & steps.vouched & ~trusted;
+    return (struct gm_broker_assured){here, sound, trusted,
+                                      sound & steps.confirmed & ~trusted & ~vouched, vouched};
 }
 
 struct gm_broker_assured gm_broker_block_verified_steps(const struct gm_broker *broker,
@@ -127,6 +161,8 @@ struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
                                  .unrecorded = head - moved,
                                  .single = moved,
                                  .moved = moved,
+                                 .withheld = head - gm_broker_first_withheld_step(broker, job),
+                                 .twins = gm_recipe_has_twins(&job->recipe),
                                  .disputed = disputed.steps,
                                  .disputes = disputed.disputes,
                                  .second = job->segments.second.choice,
@@ -144,8 +180,10 @@ struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
         known.single += steps_count(are.here & steps.single);
         known.trusted += steps_count(are.trusted);
         known.confirmed += steps_count(are.confirmed);
+        known.vouched += steps_count(are.vouched);
         known.repeated += steps_count(are.sound & steps.repeated);
-        known.unrecorded -= steps_count((are.here & ~are.sound) | are.trusted | are.confirmed);
+        known.unrecorded -=
+            steps_count((are.here & ~are.sound) | are.trusted | are.confirmed | are.vouched);
     }
     return known;
 }

@@ -18,7 +18,7 @@ struct gm_broker_assured {
     uint64_t here; /* Steps that were computed at this broker and whose result is stored. */
     /* The steps of `here` that are not suspect, and do not rest on one untrusted worker alone. */
     uint64_t sound;
-    uint64_t trusted, confirmed;
+    uint64_t trusted, confirmed, vouched;
 };
 struct gm_broker_assured gm_broker_block_verified_steps(const struct gm_broker *broker,
                                                         const struct gm_broker_job *job,
@@ -26,5 +26,12 @@ struct gm_broker_assured gm_broker_block_verified_steps(const struct gm_broker *
 /* Returns the first step that gm_broker_assurance counts as doubtful, or else the job's newest. */
 uint32_t gm_broker_first_doubtful_step(const struct gm_broker *broker,
                                        const struct gm_broker_job *job);
+
+/* Returns the first step that a job with twins withholds, since it rests on one key that nobody
+   vouches for, or else the job's newest. Doubtful steps are left to the buyer's choice. */
+uint32_t gm_broker_first_withheld_step(const struct gm_broker *broker,
+                                       const struct gm_broker_job *job);
+/* Returns the step of the newest kept state that depends on no withheld step. */
+uint32_t gm_broker_delivered_step(const struct gm_broker *broker, const struct gm_broker_job *job);
 
 #endif

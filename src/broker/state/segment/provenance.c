@@ -88,6 +88,7 @@ enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t s
     doubtful_steps_set(job, block, block->doubtful & others);
     block->stale &= others;
     block->single &= others;
+    block->vouched &= others;
     for (size_t i = 0; i < block->author_count; i++) {
         block->authors[i].computed &= others;
         block->authors[i].unverified &= others;
@@ -134,8 +135,10 @@ enum gm_status gm_broker_provenance_confirm(const struct gm_broker *broker,
     GM_TRY(author_get(block, key, &author));
     *(whole ? &author->confirmed : &author->confirmed_part) |= step_bit_mask(step);
     author->faults = worker == NULL ? 0 : worker->faults;
-    if (whole)
+    if (whole) {
         block->single &= ~step_bit_mask(step);
+        block->vouched &= ~step_bit_mask(step);
+    }
     if (gm_broker_is_named_second(job, key) && !gm_broker_is_house(broker, key))
         author->unverified |= step_bit_mask(step);
     return GM_OK;
@@ -161,7 +164,9 @@ enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
     struct gm_broker_author *author;
     bool verified = task->replay == GM_BROKER_CONFIRMED;
     if (result_is_unconfirmed(broker, job, task))
-        GM_TRY(gm_broker_provenance_unconfirmed_mark(job, task->id.step));
+        GM_TRY(task->replica == GM_BROKER_REPLICA_VOUCHED
+                   ? gm_broker_provenance_vouched_mark(job, task->id.step)
+                   : gm_broker_provenance_unconfirmed_mark(job, task->id.step));
     if (!verified && !gm_broker_is_nobody(&task->confirmer)) {
         GM_TRY(gm_broker_provenance_confirm(broker, job, task->id.step, &task->confirmer, false));
         verified = gm_broker_buyer_trusts(broker, job, &task->confirmer);
@@ -174,6 +179,23 @@ enum gm_status gm_broker_provenance_unconfirmed_mark(struct gm_broker_job *job, 
     struct gm_broker_provenance *block;
     GM_TRY(block_get(job, step, &block));
     block->single |= step_bit_mask(step);
+    return GM_OK;
+}
+
+enum gm_status gm_broker_provenance_vouched_mark(struct gm_broker_job *job, uint32_t step)
+{
+    struct gm_broker_provenance *block;
+    GM_TRY(block_get(job, step, &block));
+    block->vouched |= step_bit_mask(step);
+    return GM_OK;
+}
+
+enum gm_status gm_broker_provenance_vouch(struct gm_broker_job *job, uint32_t step)
+{
+    struct gm_broker_provenance *block;
+    GM_TRY(block_get(job, step, &block));
+    block->vouched |= block->single & step_bit_mask(step);
+    block->single &= ~step_bit_mask(step);
     return GM_OK;
 }
 
@@ -215,6 +237,7 @@ enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
         doubtful_steps_set(job, block, source->doubtful);
         block->stale = source->stale;
         block->single = source->single;
+        block->vouched = source->vouched;
         for (size_t j = 0; j < source->author_count; j++) {
             struct gm_broker_author *author;
             GM_TRY(author_get(block, &source->authors[j].key, &author));
@@ -234,7 +257,8 @@ struct gm_broker_standing_steps gm_broker_provenance_evaluate(
     const struct gm_broker *broker, const struct gm_broker_job *job,
     const struct gm_broker_provenance *block)
 {
-    struct gm_broker_standing_steps steps = {.single = block->single, .doubtful = block->doubtful};
+    struct gm_broker_standing_steps steps = {
+        .single = block->single, .vouched = block->vouched, .doubtful = block->doubtful};
     uint64_t lost = 0, by_strangers = 0;
     for (size_t i = 0; i < block->author_count; i++) {
         const struct gm_broker_author *author = &block->authors[i];
@@ -260,12 +284,12 @@ static void block_distrust(const struct gm_broker *broker, struct gm_broker_job 
                            struct gm_broker_provenance *block, struct gm_broker_author *author,
                            struct gm_broker_doubted *doubted)
 {
-    const uint64_t vouched = author->unverified | author->confirmed | author->confirmed_part;
-    doubted->computed += (uint32_t)__builtin_popcountll(author->computed | vouched);
-    if (vouched == 0)
+    const uint64_t signed_steps = author->unverified | author->confirmed | author->confirmed_part;
+    doubted->computed += (uint32_t)__builtin_popcountll(author->computed | signed_steps);
+    if (signed_steps == 0)
         return;
     const struct gm_broker_standing_steps steps = gm_broker_provenance_evaluate(broker, job, block);
-    doubted->unverified += (uint32_t)__builtin_popcountll(vouched & steps.doubtful);
+    doubted->unverified += (uint32_t)__builtin_popcountll(signed_steps & steps.doubtful);
     /* Assumes that the key repeated all replicas of a round, since the record does not say how
        many. */
     if (gm_broker_is_diloco(job))
@@ -448,7 +472,7 @@ void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struc
     bool confirmers = false;
     for (size_t i = 0; i < block->author_count; i++)
         confirmers |= !gm_schema_is_zero(confirmer_fields, &block->authors[i]);
-    gm_cbor_put_map(out, 4 + single + confirmers);
+    gm_cbor_put_map(out, 4 + single + confirmers + (block->vouched != 0));
     gm_cbor_put_u64(out, 0);
     gm_cbor_put_bytes(out, block->roots, count * sizeof *block->roots);
     gm_cbor_put_u64(out, 1);
@@ -462,6 +486,10 @@ void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struc
     }
     if (confirmers)
         authors_put(block, 5, confirmer_fields, out);
+    if (block->vouched != 0) {
+        gm_cbor_put_u64(out, 6);
+        gm_cbor_put_u64(out, block->vouched);
+    }
 }
 
 static enum gm_status job_of(struct gm_broker *broker, const struct gm_entry_key *key,
@@ -485,6 +513,14 @@ static enum gm_status authors_read(struct gm_broker_provenance *block, struct gm
         GM_TRY(author_get(block, &stored.key, &author));
         *author = stored;
     }
+    return gm_cbor_end(r);
+}
+
+static enum gm_status confirmers_read(struct gm_broker_provenance *block, struct gm_cbor_reader *r)
+{
+    GM_TRY(gm_cbor_array_begin(r, "confirmers", NULL));
+    for (size_t i = 0; i < block->author_count; i++)
+        GM_TRY(gm_schema_items_read(confirmer_fields, &block->authors[i], r));
     return gm_cbor_end(r);
 }
 
@@ -516,12 +552,10 @@ enum gm_status gm_broker_provenance_load(struct gm_broker *broker, const struct 
     block->single = block_steps_mask(block, GM_BROKER_STEPS_UNVERIFIED);
     if (gm_cbor_map_try_key(r, 4))
         GM_TRY(gm_cbor_read_u64(r, "single steps", &block->single));
-    if (!gm_cbor_map_try_key(r, 5))
-        return GM_OK;
-    GM_TRY(gm_cbor_array_begin(r, "confirmers", NULL));
-    for (size_t i = 0; i < block->author_count; i++)
-        GM_TRY(gm_schema_items_read(confirmer_fields, &block->authors[i], r));
-    return gm_cbor_end(r);
+    if (gm_cbor_map_try_key(r, 5))
+        GM_TRY(confirmers_read(block, r));
+    return gm_cbor_map_try_key(r, 6) ? gm_cbor_read_u64(r, "vouched steps", &block->vouched)
+                                     : GM_OK;
 }
 
 enum gm_status gm_broker_provenance_drop(struct gm_broker *broker, struct gm_broker_job *job)

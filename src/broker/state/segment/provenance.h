@@ -27,6 +27,11 @@ enum gm_status gm_broker_provenance_author_add(const struct gm_broker *broker,
 /* Records that only one untrusted worker has computed some result of the step. */
 enum gm_status gm_broker_provenance_unconfirmed_mark(struct gm_broker_job *job,
                                                      uint32_t step) GM_MUST_USE;
+/* Records that some result of the step rests on a vouched key alone. */
+enum gm_status gm_broker_provenance_vouched_mark(struct gm_broker_job *job,
+                                                 uint32_t step) GM_MUST_USE;
+/* Records that somebody vouches for the one key that has computed the whole step. */
+enum gm_status gm_broker_provenance_vouch(struct gm_broker_job *job, uint32_t step) GM_MUST_USE;
 /* Records that this key has signed the same result as the first worker, for the whole step or for
    one of its tasks. */
 enum gm_status gm_broker_provenance_confirm(const struct gm_broker *broker,
@@ -50,7 +55,7 @@ struct gm_broker_standing_steps {
     uint64_t computed, unverified;
     uint64_t confirmed; /* Steps that an unbanned worker has repeated, entirely or in part. */
     uint64_t repeated;  /* Steps that an unbanned worker has repeated entirely. */
-    uint64_t single, doubtful;
+    uint64_t single, vouched, doubtful;
 };
 struct gm_broker_standing_steps gm_broker_provenance_evaluate(
     const struct gm_broker *broker, const struct gm_broker_job *job,

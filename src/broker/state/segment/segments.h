@@ -200,7 +200,20 @@ enum {
     GM_BROKER_STALLS_MAX = 2,
 };
 
-/* The worker that repeats every step of a job with "replicate": 1 (devices/second_key.h). */
+/* A key that computes or checks the shards or DiLoCo replicas of a job with twins
+   (devices/pairs.h). */
+struct gm_broker_pair {
+    struct gm_key_public key;
+    struct gm_key_public second; /* The key that repeats this one's results, or zeros. */
+    bool drawn;                  /* The key is one of the job's drawn checkers. */
+    uint32_t served_count;       /* This many keys have it as their second. */
+    /* The oldest step in which a result of the key waits for its second, or UINT32_MAX. */
+    uint32_t waiting_step, waiting_step_before;
+    uint64_t waiting_mono_ms; /* When `waiting_step` last changed. */
+    uint64_t heard_mono_ms;   /* When the key was last able to run the job. */
+};
+
+/* The workers that repeat every step of a job with twins (devices/second_key.h). */
 struct gm_broker_second_key {
     enum gm_second_choice choice;
     struct gm_key_public key; /* All zeros until a worker is drawn. */
@@ -212,6 +225,8 @@ struct gm_broker_second_key {
         struct gm_key_public key;
         uint32_t count;
     } strikes[GM_BROKER_KEYS_NOTED]; /* The workers whose second runs have failed, newest first. */
+    struct gm_broker_pair **pairs;   /* sorted by key */
+    size_t pair_count, pair_capacity;
 };
 
 enum gm_broker_claim_phase {
@@ -277,6 +292,11 @@ struct gm_broker_segmenting {
         /* The worker whose second run the job needs next, or zeros. */
         struct gm_key_public awaited;
         bool lacks_second; /* The job needs a second run, but the worker chosen for it is absent. */
+        /* This many keys other than trusted workers could run the job, and this many of them could
+           repeat a shard. */
+        uint32_t key_count, shard_checker_count;
+        /* The job's only such key gets no work, since nobody could repeat it. Otherwise zeros. */
+        struct gm_key_public lone;
         /* The flops per second of the fastest trusted device, or -1 if there is none. */
         double trusted_rate;
         /* The speed of the fastest device of established or trusted workers, and of the fastest
