@@ -30,6 +30,8 @@
     {"--role", "ROLE", "worker, buyer or worker,buyer (default: both)", NULL},                     \
     {"--name", "NAME", "the name of the new member (default: it may choose one)", NULL},           \
     {"--group", "GROUP", "a group that it joins; may be given several times", NULL},               \
+    {"--vouch", NULL, "vouch for each key that joins with it, so that no second key repeats its "  \
+     "results", NULL},                                                                             \
     {"--uses", "N", "how many keys may use the invitation", "1"},                                  \
     {"--expires", "TIME", "how long it can be used", "7d"},                                        \
     {"--address", "ADDRESS", "the broker's address as the invited reach it (default: that of your "\

@@ -22,7 +22,7 @@ gm_library(NAME gm_broker FOLDER broker
     segment/grant.c segment/settle.c
     state/buyers.c state/decisions.c state/devices.c state/escrow.c state/job_index.c state/list.c state/mail.c
     state/members.c state/proven.c state/query.c state/reply.c state/table.c state/table_job.c state/tokens.c
-    state/absence.c state/trust.c state/vouch.c state/uploads.c
+    state/absence.c state/trust.c state/uploads.c
     state/checks/alarm.c state/drift.c state/checks/invariant.c
     state/records/codec.c state/mark.c state/records/record.c state/records/schemas.c
     state/segment/disputes.c state/segment/doubt.c state/segment/feeds.c state/segment/provenance.c

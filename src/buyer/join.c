@@ -71,10 +71,10 @@ enum gm_status gm_buyer_join_run(struct gm_call *call, void *line, struct gm_err
     GM_TRY(gm_config_save(&config, err));
     return gm_call_result(
         call,
-        json_pack("{s:o, s:s, s:o, s:o, s:o, s:s, s:o}", "broker", gm_text_json(config.broker),
+        json_pack("{s:o, s:s, s:o, s:o, s:o, s:s, s:b, s:o}", "broker", gm_text_json(config.broker),
                   "broker_key", config.broker_key, "key_file", gm_text_json(config.key), "public",
                   gm_json_hex(joined.member.key.bytes, GM_KEY_BYTES), "name",
                   gm_text_json(joined.member.name), "roles", gm_roles_name(joined.member.roles),
-                  "refusal", gm_text_json(joined.refusal)),
+                  "vouched", joined.member.vouched, "refusal", gm_text_json(joined.refusal)),
         err);
 }

@@ -38,7 +38,8 @@ static enum gm_status join_show(struct gm_cli_call *call)
     const gradmill_record *joined = gradmill_context_result(call->context);
     const char *refusal = gradmill_record_text(joined, "refusal");
     if (gm_args_has(call->args, "--json")) {
-        gm_event_print("joined", joined, "broker broker_key key_file public name roles refusal");
+        gm_event_print("joined", joined,
+                       "broker broker_key key_file public name roles vouched refusal");
         return GM_OK;
     }
     row_print("broker", joined, "broker");
@@ -46,6 +47,8 @@ static enum gm_status join_show(struct gm_cli_call *call)
     row_print("public key", joined, "public");
     row_print("name", joined, "name");
     row_print("roles", joined, "roles");
+    if (gm_field_is_true(joined, "vouched"))
+        (void)printf("%-12s%s\n", "vouched", "yes: no second key repeats what this key computes");
     if (refusal[0] != '\0')
         gm_plain_print(stderr, "gradmill join: %s\n", refusal);
     (void)printf("Other verbs now use this broker and this key.\n");

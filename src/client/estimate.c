@@ -529,8 +529,9 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     quote.lacks_trusted = plan.lacks_trusted ||
                           !can_run_init_task(&(struct view){job, market, false, HUGE_VAL}) ||
                           (plan.device_count > 0 && !plan.in_segments && plan.seconds == 0);
-    const bool starts =
-        quote.has_trusted && !quote.lacks_trusted && !quote.lacks_segments && plan.device_count > 0;
+    const bool starts = quote.has_trusted && !quote.lacks_trusted && !quote.lacks_segments &&
+                        plan.device_count > 0 &&
+                        !(quote.lacks_second && gm_recipe_has_twins(&job->recipe));
     quote.seconds = starts && rated ? plan.seconds : 0;
     quote.seconds_high = quote.seconds > 0 ? fmax(quote.seconds, slow.seconds) : 0;
     if (gm_diloco_is_outer(&job->recipe))

@@ -31,3 +31,10 @@ enum gm_status gm_lie_find(const char *name, size_t length, enum gm_lie *out)
     }
     return GM_NOT_FOUND;
 }
+
+enum gm_lie gm_lie_of_task(enum gm_lie lie, enum gm_lie_span span, uint64_t first, uint64_t number)
+{
+    if (number <= first || span == GM_LIE_AFTER)
+        return number < first ? GM_LIE_NONE : lie;
+    return span == GM_LIE_LAST ? GM_LIE_CRASH : GM_LIE_NONE;
+}

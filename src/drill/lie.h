@@ -17,6 +17,17 @@ enum gm_lie {
     GM_LIE_SEGMENT_FIRST = GM_LIE_STEPS /* from here on, single tasks are honest */
 };
 
+/* In which of a slot's tasks the lie is told, given the number N of honest ones before it. */
+enum gm_lie_span {
+    GM_LIE_AFTER, /* in task N and all later ones */
+    GM_LIE_ONLY,  /* in task N */
+    GM_LIE_LAST,  /* in task N, and the worker is killed in the next one */
+    GM_LIE_SPAN_COUNT
+};
+enum { GM_LIE_LAST_UPLOAD_MS = 500 }; /* The last result has this long to arrive. */
+/* Returns the lie for a slot's task `number`, where `first` is N. */
+enum gm_lie gm_lie_of_task(enum gm_lie lie, enum gm_lie_span span, uint64_t first, uint64_t number);
+
 const char *gm_lie_name(enum gm_lie lie);
 const char *gm_lie_text(enum gm_lie lie);
 /* GM_NOT_FOUND: no such drill. */

@@ -420,7 +420,8 @@ static const struct gm_field result_fields[] = {BYTES(result, attestation, TOKEN
 
 static const struct gm_field redeem_fields[] = {ID(redeem, code), TEXT(redeem, name), END};
 static const struct gm_field redeemed_fields[] = {TEXT(redeemed, name), TEXT(redeemed, groups),
-                                                  UP_TO(redeemed, roles, GM_ROLES_ALL), END};
+                                                  UP_TO(redeemed, roles, GM_ROLES_ALL),
+                                                  UP_TO(redeemed, vouched, 1), END};
 static const struct gm_field member_set_fields[] = {UP_TO(member_set, action, GM_MEMBER_REMOVE),
                                                     TEXT(member_set, who),
                                                     TEXT(member_set, name),
@@ -430,15 +431,14 @@ static const struct gm_field member_set_fields[] = {UP_TO(member_set, action, GM
                                                     U64(member_set, jobs_max),
                                                     U64(member_set, stage_bytes_max),
                                                     U64(member_set, requests_per_s),
+                                                    U64(member_set, vouched),
                                                     END};
 static const struct gm_field members_ask_fields[] = {ROOT(members_ask, first), END};
-static const struct gm_field invite_fields[] = {ID(invite, code),
-                                                TEXT(invite, name),
-                                                TEXT(invite, groups),
-                                                UP_TO(invite, roles, GM_ROLES_ALL),
-                                                U64(invite, uses),
-                                                U64(invite, valid_ms),
-                                                END};
+static const struct gm_field invite_fields[] = {
+    ID(invite, code),          TEXT(invite, name),
+    TEXT(invite, groups),      UP_TO(invite, roles, GM_ROLES_ALL),
+    U64(invite, uses),         U64(invite, valid_ms),
+    UP_TO(invite, vouches, 1), END};
 static const struct gm_field invitations_ask_fields[] = {ROOT(invitations_ask, first), END};
 static const struct gm_field revoke_fields[] = {TEXT(revoke, which), END};
 static const struct gm_field listing_fields[] = {BYTES(listing, rows, GM_LISTING_BYTES_MAX),

@@ -29,6 +29,7 @@ struct gm_msg_redeem {
 struct gm_msg_redeemed {
     struct gm_bytes name, groups; /* texts */
     uint64_t roles;
+    uint64_t vouched; /* 1: the operator vouches for the key's results */
 };
 
 enum gm_member_action {
@@ -45,6 +46,7 @@ struct gm_msg_member_set {
     struct gm_bytes who; /* This text is a member's name, its key in hex, or a prefix of the key. */
     struct gm_bytes name, groups;
     uint64_t roles, weight, jobs_max, stage_bytes_max, requests_per_s;
+    uint64_t vouched; /* 1 vouches for the key's results, and 0 takes that back. */
 };
 struct gm_msg_members_ask {
     /* The listing starts here: all zeros, or `next` of the previous listing. */
@@ -54,6 +56,7 @@ struct gm_msg_invite {
     uint8_t code[GM_INVITATION_CODE_BYTES]; /* The operator chooses the code at random. */
     struct gm_bytes name, groups;
     uint64_t roles, uses, valid_ms;
+    uint64_t vouches; /* 1: the operator vouches for each key that redeems it */
 };
 struct gm_msg_invitations_ask {
     uint8_t first[GM_KEY_BYTES];

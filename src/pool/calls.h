@@ -11,6 +11,8 @@
     {"--group", "GROUP",                                                                           \
      "its groups, which replace the previous ones; may be given several times; none removes all",  \
      NULL},                                                                                        \
+    {"--vouch", NULL, "vouch for its results, so that no second key repeats them", NULL},          \
+    {"--no-vouch", NULL, "stop vouching for it", NULL},                                            \
     {"--weight", "N", "its weight in fair share; 0: the default", NULL},                           \
     {"--max-jobs", "N", "how many jobs it may run at once; 0: the broker's default", NULL},        \
     {"--max-staged", "SIZE",                                                                       \

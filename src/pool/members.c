@@ -73,6 +73,14 @@ static enum gm_status limit_read(const struct gm_args *args, const char *option,
                     : gm_text_u64(option, text, 0, max, out, err);
 }
 
+static enum gm_status vouched_read(const struct gm_args *args, uint64_t *out, struct gm_error *err)
+{
+    const bool yes = gm_args_given(args, "--vouch") != NULL;
+    const bool no = gm_args_given(args, "--no-vouch") != NULL;
+    *out = yes || no ? yes : GM_AS_IT_IS;
+    return yes && no ? gm_error_set(err, GM_USAGE, "give either --vouch or --no-vouch") : GM_OK;
+}
+
 /* ---- members ---- */
 
 /* Repeats the request until all pages of the listing are in the "rows" of `out`. `first` is the
@@ -113,6 +121,7 @@ static enum gm_status member_change_request(struct gm_buyer *buyer, enum gm_memb
     GM_TRY(limit_read(args, "--max-jobs", UINT32_MAX, &set->jobs_max, err));
     GM_TRY(limit_read(args, "--max-staged", 0, &set->stage_bytes_max, err));
     GM_TRY(limit_read(args, "--max-requests", 1000000, &set->requests_per_s, err));
+    GM_TRY(vouched_read(args, &set->vouched, err));
     if (set->stage_bytes_max != GM_AS_IT_IS && set->stage_bytes_max > INT64_MAX)
         return gm_error_set(err, GM_USAGE, "--max-staged: too large");
     set->name = gm_message_text(traits.name);
@@ -120,7 +129,7 @@ static enum gm_status member_change_request(struct gm_buyer *buyer, enum gm_memb
     set->roles = traits.roles;
     const bool given = set->name.size_bytes + set->groups.size_bytes > 0 ||
                        (set->roles & set->weight & set->jobs_max & set->stage_bytes_max &
-                        set->requests_per_s) != GM_AS_IT_IS;
+                        set->requests_per_s & set->vouched) != GM_AS_IT_IS;
     if (given ? action > GM_MEMBER_SET : action == GM_MEMBER_SET)
         return gm_error_set(
             err, GM_USAGE,
@@ -223,6 +232,7 @@ enum gm_status gm_pool_invitation_make(struct gm_buyer *buyer, struct gm_error *
     invite->name = gm_message_text(traits.name);
     invite->groups = gm_message_text(traits.groups);
     invite->roles = traits.roles & GM_ROLES_ALL;
+    invite->vouches = gm_args_given(args, "--vouch") != NULL;
     gm_random_fill(invite->code, sizeof invite->code);
     json_t *listing = json_pack("{s:[]}", "rows");
     GM_TRY(gm_call_result(buyer->call, listing, err));

@@ -39,11 +39,12 @@ static enum gm_status args_copy(gradmill_worker *worker, const struct gm_args *a
     return GM_OK;
 }
 
-/* Reads --lie, which injects faults for tests. Its value is KIND or KIND,after=N. */
+/* Reads --lie, which injects faults for tests. Its value is KIND, and then perhaps a span. */
 static enum gm_status fault_option_read(const gradmill_worker *worker,
                                         struct gm_runner_config *config, struct gm_error *err)
 {
-    static const char after[] = ",after=";
+    static const char *const spans[] = {
+        [GM_LIE_AFTER] = ",after=", [GM_LIE_ONLY] = ",only=", [GM_LIE_LAST] = ",last="};
     const char *lie = gm_args_value(&worker->args, "--lie");
     if (lie == NULL)
         return GM_OK;
@@ -52,10 +53,15 @@ static enum gm_status fault_option_read(const gradmill_worker *worker,
         return gm_error_set(err, GM_USAGE, "--lie: \"%s\" is not a known kind of fault", lie);
     if (lie[length] == '\0')
         return GM_OK;
-    if (strncmp(lie + length, after, sizeof after - 1) != 0)
-        return gm_error_set(err, GM_USAGE, "--lie \"%s\": expected KIND or KIND,after=N", lie);
-    return gm_text_u64("--lie after", lie + length + sizeof after - 1, 0, UINT64_MAX,
-                       &config->lie_after, err);
+    for (config->lie_span = 0; config->lie_span < GM_LIE_SPAN_COUNT; config->lie_span++) {
+        const char *span = spans[config->lie_span];
+        if (strncmp(lie + length, span, strlen(span)) == 0)
+            return gm_text_u64("--lie after", lie + length + strlen(span), 0, UINT64_MAX,
+                               &config->lie_after, err);
+    }
+    return gm_error_set(
+        err, GM_USAGE,
+        "--lie \"%s\": expected KIND or KIND,after=N, or only=N or last=N in its place", lie);
 }
 
 static enum gm_status config_make(gradmill_worker *worker, struct gm_error *err)

@@ -29,7 +29,8 @@ endforeach()
 gm_test(NAME broker_recheck SOURCES test_recheck.c recheck_story.c DEPENDS gm_broker_kit LABELS ci_once)
 gm_test(NAME broker_recheck_buyer SOURCES test_recheck_buyer.c recheck_story.c DEPENDS gm_broker_kit LABELS ci)
 gm_test(NAME broker_recheck_faults SOURCES test_recheck_faults.c recheck_story.c DEPENDS gm_broker_kit LABELS ci)
-gm_test(NAME broker_best SOURCES test_best.c recheck_story.c DEPENDS gm_broker_kit LABELS ci_asan)
+gm_test(NAME broker_pairs SOURCES test_pairs.c recheck_story.c DEPENDS gm_broker_kit)
+gm_test(NAME broker_best  SOURCES test_best.c recheck_story.c DEPENDS gm_broker_kit LABELS ci_asan)
 gm_test(NAME broker_job_reports SOURCES test_job_reports.c segment_story.c DEPENDS gm_broker_kit gm_client)
 gm_test(NAME broker_operations SOURCES test_operations.c DEPENDS gm_broker gm_client)
 gm_test(NAME broker_fair_pay SOURCES test_fair_pay.c DEPENDS gm_broker_kit)
@@ -40,7 +41,7 @@ gm_test(NAME broker_outage SOURCES test_outage.c DEPENDS gm_broker_kit LABELS ts
 gm_test(NAME broker_audited SOURCES test_audited.c DEPENDS gm_broker_kit gm_registry LABELS tsan)
 gm_test(NAME broker_prove SOURCES test_prove.c test_prove_again.c
   DEPENDS gm_broker_kit gm_registry gm_proof LABELS ci_once)
-gm_test(NAME broker_segments SOURCES test_segments.c test_segment_requests.c test_disputes.c test_twins.c
+gm_test(NAME broker_segments SOURCES test_segments.c test_segment_requests.c test_disputes.c test_twins.c test_withheld.c
   test_absence.c test_partial_replay.c test_takeover.c test_weight.c
   test_pool.c test_machines.c test_claims.c test_evidence.c test_best_segments.c test_segment_holders.c segment_story.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_members SOURCES test_members.c segment_story.c DEPENDS gm_broker_kit)

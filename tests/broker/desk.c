@@ -87,6 +87,8 @@ struct gm_store *gm_desk_store_copy(const struct gm_desk *desk)
     return copy;
 }
 
+bool gm_desk_twins;
+
 void gm_desk_init(struct gm_desk *desk)
 {
     memset(desk, 0, sizeof *desk);
@@ -205,6 +207,7 @@ void gm_desk_submit(struct gm_desk *desk, struct gm_lab *lab, uint8_t job[GM_ID_
     submit.submit.payees = desk->payees;
     submit.submit.workers = desk->workers;
     submit.submit.second = desk->second;
+    submit.submit.twins = gm_desk_twins;
     memcpy(submit.submit.recipe, lab->recipe_root.bytes, GM_ROOT_BYTES);
     const struct gm_message *reply = gm_desk_ask(desk, GM_DESK_REQUESTER, &submit);
     cr_assert_eq(reply->type, GM_MESSAGE_SUBMITTED);
@@ -303,4 +306,24 @@ uint64_t gm_desk_work(struct gm_desk *desk, int who, const struct gm_lab *lab, u
     uint64_t state = reply->verdict.state;
     gm_handwork_fini(&work);
     return state;
+}
+
+void gm_desk_vouch(struct gm_desk *desk, int who, bool vouched)
+{
+    char hex[GM_KEY_HEX_SIZE];
+    const struct gm_message set = {
+        .type = GM_MESSAGE_MEMBER_SET,
+        .member_set = {.action = GM_MEMBER_ADD,
+                       .who = gm_message_text(gm_key_public_hex(hex, &desk->keys[who].public_key)),
+                       .roles = GM_ROLE_WORKER,
+                       .vouched = vouched}};
+    cr_assert_neq(gm_desk_ask(desk, 1, &set)->type, GM_MESSAGE_ERROR);
+}
+
+int64_t gm_desk_state_step(struct gm_desk *desk, const uint8_t job[GM_ID_BYTES], uint64_t step)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_STATE_ASK, .state_ask.step = step};
+    memcpy(ask.state_ask.job, job, GM_ID_BYTES);
+    const struct gm_message *reply = gm_desk_ask(desk, GM_DESK_REQUESTER, &ask);
+    return reply->type == GM_MESSAGE_STATE_INFO ? (int64_t)reply->state_info.step : -1;
 }

@@ -35,6 +35,8 @@ struct gm_desk {
     size_t proof_count;
 };
 
+extern bool gm_desk_twins; /* If set, jobs are submitted with twins. */
+
 void gm_desk_init(struct gm_desk *desk);
 void gm_desk_fini(struct gm_desk *desk);
 /* A new broker from what is stored. */
@@ -47,6 +49,11 @@ const struct gm_message *gm_desk_ask(struct gm_desk *desk, int who,
                                      const struct gm_message *message);
 /* An event without a message; what it brought is in desk->out. */
 void gm_desk_event(struct gm_desk *desk, struct gm_broker_event *event);
+/* The operator vouches for the key, or takes that back. */
+void gm_desk_vouch(struct gm_desk *desk, int who, bool vouched);
+/* Returns the step of the state that the buyer gets if it asks for `step`, or -1 if it gets none.
+ */
+int64_t gm_desk_state_step(struct gm_desk *desk, const uint8_t job[GM_ID_BYTES], uint64_t step);
 void gm_desk_tick(struct gm_desk *desk, uint64_t after_ms);
 
 /* Stages all files and submits; the job's id. Does not take the lab. */

@@ -96,13 +96,14 @@ Test(evidence, a_recheck_of_twins_clears_no_doubt_until_a_second_key_agrees)
     cr_assert(market_is_right(&market));
 }
 
-Test(evidence, what_the_named_key_computed_first_stands_without_its_twin)
+Test(evidence, what_the_named_key_computed_first_needs_no_twin_and_falls_with_that_key)
 {
+    struct gm_lab_options options = market_options(STEPS);
+    options.replicate_ppm = GM_PPM;
     market_second = FIRST;
-    twin_runs_begin();
-    twin_runs_finish();
-    market_convict(&market, SECOND);
-    cr_assert_eq(job_info().doubtful_steps, 0);
+    market_open(&market, &options, 0);
+    cr_assert_eq(run_all(&market, FIRST), 2);
+    cr_assert(job_info().state == GM_JOB_DONE && job_info().vouched_steps == STEPS);
     market_convict(&market, FIRST);
     cr_assert_eq(job_info().doubtful_steps, STEPS);
 }

@@ -35,7 +35,8 @@ static enum gm_status member_change_send(struct gm_desk *desk, enum gm_member_ac
                        .who = gm_message_text(gm_key_public_hex(hex, &desk->keys[who].public_key)),
                        .name = gm_message_text(name),
                        .groups = gm_message_text(groups),
-                       .roles = GM_AS_IT_IS}};
+                       .roles = GM_AS_IT_IS,
+                       .vouched = GM_AS_IT_IS}};
     return status_of(gm_desk_ask(desk, OPERATOR, &message));
 }
 
@@ -54,6 +55,35 @@ static void invite(struct gm_desk *desk, uint8_t code, uint64_t uses, const char
             text_contains(entry->value, "secret") ||
             text_contains((struct gm_bytes){entry->key.bytes, entry->key.size_bytes}, "secret"));
     }
+}
+
+static void vouching_invite(struct gm_desk *desk, uint8_t code)
+{
+    const struct gm_message message = {.type = GM_MESSAGE_INVITE,
+                                       .invite = {.code = {'s', 'e', 'c', 'r', 'e', 't', code},
+                                                  .roles = GM_ROLE_WORKER,
+                                                  .uses = 100,
+                                                  .valid_ms = DAY_MS,
+                                                  .vouches = 1}};
+    cr_assert(
+        text_contains(gm_desk_ask(desk, OPERATOR, &message)->listing.rows, "\"vouches\":true"));
+}
+
+static enum gm_status vouched_send(struct gm_desk *desk, int sender, int who, uint64_t vouched)
+{
+    char hex[GM_KEY_HEX_SIZE];
+    const struct gm_message message = {
+        .type = GM_MESSAGE_MEMBER_SET,
+        .member_set = {.action = GM_MEMBER_SET,
+                       .who = gm_message_text(gm_key_public_hex(hex, &desk->keys[who].public_key)),
+                       .roles = GM_AS_IT_IS,
+                       .vouched = vouched}};
+    return status_of(gm_desk_ask(desk, sender, &message));
+}
+
+static bool is_vouched(const struct gm_desk *desk, int who)
+{
+    return gm_broker_member_record(desk->broker, &desk->keys[who].public_key)->vouched;
 }
 
 static enum gm_status redeem(struct gm_desk *desk, int who, uint8_t code, const char *name)
@@ -153,6 +183,41 @@ Test(members, an_old_invitation_does_not_undo_what_the_operator_decided)
     invite(&desk, 3, 100, "");
     cr_assert_eq(redeem(&desk, FIRST, 3, ""), GM_REFUSED);
     cr_assert_eq(member_change_send(&desk, GM_MEMBER_BAN, HOUSE, "", ""), GM_USAGE);
+    gm_desk_fini(&desk);
+}
+
+Test(members, only_the_operator_or_a_later_invitation_changes_who_is_vouched_for)
+{
+    struct gm_desk desk;
+    closed_broker_init(&desk);
+    invite(&desk, 1, 100, "lab");
+    vouching_invite(&desk, 2);
+    gm_desk_restart(&desk);
+    cr_assert_eq(redeem(&desk, FIRST, 2, ""), GM_OK);
+    cr_assert_eq(desk.out.replies[0].message.redeemed.vouched, 1);
+    cr_assert_eq(redeem(&desk, FIRST, 1, ""), GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_SET, FIRST, "desk", ""), GM_OK);
+    cr_assert_eq(redeem(&desk, SECOND, 1, ""), GM_OK);
+    cr_assert_eq(vouched_send(&desk, FIRST, SECOND, 1), GM_REFUSED);
+    cr_assert_eq(vouched_send(&desk, OPERATOR, SECOND, 2), GM_USAGE);
+    gm_desk_restart(&desk);
+    cr_assert(is_vouched(&desk, FIRST) && !is_vouched(&desk, SECOND));
+
+    /* The operator's refusal also holds for a key that has not used the invitation yet. */
+    for (int who = FIRST; who <= SECOND; who++) {
+        cr_assert_eq(vouched_send(&desk, OPERATOR, who, 0), GM_OK);
+        cr_assert_eq(vouched_send(&desk, OPERATOR, who, 0), GM_OK);
+        cr_assert_eq(desk.out.entry_count, 0);
+        cr_assert_eq(redeem(&desk, who, 2, ""), GM_OK);
+        cr_assert_not(is_vouched(&desk, who));
+    }
+    vouching_invite(&desk, 3);
+    cr_assert_eq(redeem(&desk, SECOND, 3, ""), GM_OK);
+    cr_assert(is_vouched(&desk, SECOND));
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_REMOVE, SECOND, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_ADD, SECOND, "", ""), GM_OK);
+    cr_assert_eq(redeem(&desk, SECOND, 3, ""), GM_OK);
+    cr_assert_not(is_vouched(&desk, SECOND));
     gm_desk_fini(&desk);
 }
 
@@ -338,6 +403,7 @@ Test(members, two_stores_that_have_diverged_both_keep_every_removal)
     struct gm_store *lagging = copy_of(desk.store), *replica = desk.store;
     cr_assert_eq(member_change_send(&desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
     cr_assert_eq(redeem(&desk, THIRD, 1, ""), GM_OK);
+    cr_assert_eq(vouched_send(&desk, OPERATOR, THIRD, 1), GM_OK);
     desk.store = lagging;
     gm_desk_restart(&desk);
     cr_assert_eq(member_change_send(&desk, GM_MEMBER_REMOVE, SECOND, "", ""), GM_OK);
@@ -346,7 +412,7 @@ Test(members, two_stores_that_have_diverged_both_keep_every_removal)
     cr_assert_eq(gm_broker_ledger_copy(replica, desk.store, true, &changed, NULL), GM_OK);
     gm_desk_restart(&desk);
     cr_assert(!is_key_admitted(&desk, FIRST) && !is_key_admitted(&desk, SECOND) &&
-              is_key_admitted(&desk, THIRD));
+              is_key_admitted(&desk, THIRD) && is_vouched(&desk, THIRD));
     cr_assert_eq(redeem(&desk, STRANGER, 1, ""), GM_REFUSED);
     gm_store_close(replica);
     gm_desk_fini(&desk);
@@ -387,6 +453,10 @@ Test(members, a_new_partition_learns_the_members_and_changes_are_confirmed_when_
     partition_messages_exchange(&first, &second);
     gm_desk_restart(&second);
     cr_assert(is_key_admitted(&second, FIRST) && !is_key_admitted(&second, STRANGER));
+    cr_assert_eq(vouched_send(&first, OPERATOR, FIRST, 1), GM_BUSY);
+    partition_messages_exchange(&first, &second);
+    cr_assert_eq(vouched_send(&first, OPERATOR, FIRST, 1), GM_OK);
+    cr_assert(is_vouched(&second, FIRST));
     cr_assert_eq(member_change_send(&second, GM_MEMBER_REMOVE, FIRST, "", ""), GM_STALE);
     cr_assert_eq(member_change_send(&first, GM_MEMBER_REMOVE, FIRST, "", ""), GM_BUSY);
     partition_messages_exchange(&first, &second);

@@ -327,6 +327,11 @@ typist_start() {
 
 # ---- jobs ----
 
+# Most stories are about what one stranger does to a job, and so opt out of twins. With GM_E2E_TWINS, they are told
+# with the default.
+replicas=', "replicate": 0.01'
+[ -z "${GM_E2E_TWINS:-}" ] || replicas=
+
 # job_write NAME STEPS SHARDS REPLAY [BATCH]: a GPT of a few thousand weights over made-up text.
 job_write() {
     [ -f "$dir/text.txt" ] || text_make >"$dir/text.txt"
@@ -341,7 +346,7 @@ END
   "train": { "steps": $2, "batch": ${5:-8}, "seq": 16, "shards": $3, "seed": 3, "clip_norm": 1.0,
              "dropout": 0, "optimizer": { "name": "adamw", "lr": 1e-2 },
              "schedule": { "name": "constant" } },
-  "verify": { "replay": $4 }, "profile": "exact-f32/1" }
+  "verify": { "replay": $4$replicas }, "profile": "exact-f32/1" }
 END
 }
 

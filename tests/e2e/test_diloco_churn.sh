@@ -119,7 +119,7 @@ ask verify "$job" --replay 2 >"$dir/verify.log" 2>&1 || fail "verify --replay of
 lora=$job
 finish KILL w2
 worker_start w2 --lie update
-sed -i 's/"replay": 0/&, "replicate": 1/; s/"seed": 3/"seed": 4/' "$dir/job.json"
+sed -i 's/"replicate": 0.01/"replicate": 1/; s/"seed": 3/"seed": 4/' "$dir/job.json"
 paid_submit "$dir/job.json"
 worker_start w3
 until_true banned w2

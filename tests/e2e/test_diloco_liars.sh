@@ -12,7 +12,7 @@ banned() { grep -q "key $(key_hex "$1") is banned" "$dir/broker.log"; }
 has_run() { ! runs "$1" || grep -Eq ': ran [0-9]|the broker says|the lease is over|: left' "$dir/$1.log"; }
 
 diloco_write once 18 2 6
-sed 's/"replay": 0/&, "replicate": 1/; s/"validation": 0.1/"validation": 0/' "$dir/once.json" >"$dir/job.json"
+sed 's/"replicate": 0.01/"replicate": 1/; s/"validation": 0.1/"validation": 0/' "$dir/once.json" >"$dir/job.json"
 train_alone job
 
 for lie in steps update gradient poison moments state withhold leave; do

@@ -31,7 +31,7 @@ done
 
 # Random audits hardly ever hit a single wrong element. A second worker that repeats the steps finds
 # it, and the dispute proves who cheated.
-sed 's/"replay": 0/"replay": 0, "replicate": 1/' "$dir/job.json" >"$dir/twice.json"
+sed 's/"replicate": 0.01/"replicate": 1/' "$dir/job.json" >"$dir/twice.json"
 rm -rf "$dir/fetched"
 worker_start gradient --lie gradient
 job=$(ask submit "$dir/twice.json" --budget 100 --json 2>/dev/null | text_field job)

@@ -28,8 +28,8 @@ quote_says() { # TEXT [OPTIONS]
 disputes_are() { [ "$(job_number disputes)" = "$1" ]; }
 
 job_write job 24 2 0
-sed -i 's/"replay": 0/&, "replicate": 0/' "$dir/job.json"
-sed 's/"replicate": 0/"replicate": 1/' "$dir/job.json" >"$dir/twins.json"
+sed -i 's/"replicate": 0.01/"replicate": 0/' "$dir/job.json"
+sed 's/, "replicate": 0//' "$dir/job.json" >"$dir/twins.json"
 train_alone job
 broker_start --segments always --price 1000000 --log "$dir/log"
 worker_start house --no-segments

@@ -69,8 +69,9 @@ static bool will_lie_about_task(const struct gm_sim *sim, size_t index, const st
 {
     const struct gm_machine *machine = &sim->market.machines[index];
     const struct gm_sim_options *options = &sim->options;
+    static const struct gm_broker_job any_job;
     if (!machine->liar || sim->task_counts[index] < options->lie_after ||
-        (options->wary && gm_broker_key_is_new(sim->at->broker, &machine->key.public_key,
+        (options->wary && gm_broker_key_is_new(sim->at->broker, &any_job, &machine->key.public_key,
                                                gm_program_flops(program))))
         return false;
     return options->lie != GM_SIM_LIE_LARGE ||

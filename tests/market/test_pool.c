@@ -195,7 +195,7 @@ static bool card_is_ready(const struct gm_broker *broker, const struct gm_broker
 {
     for (size_t i = 0; i < broker->parked_count && gm_broker_twin_at(job, job->step) == NULL; i++) {
         if (!broker->parked[i].house &&
-            (job->segments.chosen || !gm_broker_key_is_new(broker, &broker->parked[i].key,
+            (job->segments.chosen || !gm_broker_key_is_new(broker, job, &broker->parked[i].key,
                                                            job->sizes.flops[GM_TASK_GRADIENT])))
             return true;
     }

@@ -294,3 +294,43 @@ Test(shares, ten_cards_serve_five_jobs_with_twins_under_an_even_draw)
     gm_blob_store_close(store);
     gm_scratch_remove(folder);
 }
+
+/* Returns how long a job with twins takes in shards, beside a trusted worker with a tenth of a
+   provider's speed. The job has no random replays, which that worker alone could do. */
+static double twins_in_shards_duration_ms(const struct entrant *entrant, uint32_t workers)
+{
+    const struct contest contest = {.workers = workers, .house_speed = 0.1, .minutes = 600};
+    const struct gm_simulate_options options =
+        contest_options_make(contest, entrant->step_flops / 2);
+    struct gm_error err = {.text = ""};
+    struct gm_simulated out;
+    cr_assert_eq(gm_simulate(&options, &entrant->job, 1, &out, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(out.jobs->state, GM_JOB_DONE, "seed %d: %.*s", (int)seed,
+                 (int)out.jobs->explanation.size_bytes, out.jobs->explanation.data);
+    const double ms = (double)out.now_ms;
+    gm_simulated_fini(&out);
+    return ms;
+}
+
+Test(shares, eight_keys_run_a_job_with_twins_three_times_as_fast_as_two)
+{
+    struct gm_blob_store *store;
+    struct entrant entrant;
+    char *folder;
+    step_count = 300;
+    shard_count = 8;
+    cr_assert_eq(gm_scratch_make(&folder, NULL), GM_OK);
+    cr_assert_eq(gm_blob_store_open(folder, 0, &store, NULL), GM_OK);
+    test_job_init(&entrant, folder, store, 32);
+    entrant.composed.recipe.replicate_ppm = GM_PPM;
+    entrant.composed.recipe.replay_ppm = 0;
+    for (seed = 1; seed <= gm_trials(10, 2, 1); seed++) {
+        const double two_ms = twins_in_shards_duration_ms(&entrant, 2),
+                     eight_ms = twins_in_shards_duration_ms(&entrant, 8);
+        cr_log_warn("%.0f %.0f %.2f", two_ms, eight_ms, two_ms / eight_ms);
+        cr_expect_geq(two_ms, 3 * eight_ms, "seed %d: %.2f times", (int)seed, two_ms / eight_ms);
+    }
+    gm_composed_fini(&entrant.composed);
+    gm_blob_store_close(store);
+    gm_scratch_remove(folder);
+}

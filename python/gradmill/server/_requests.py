@@ -71,6 +71,13 @@ class Method(Strict):
     dpo: MethodSettings | None = None
 
 
+class Verify(Strict):
+    """The job file's "verify". Without `replicate`, a job has twins."""
+
+    replay: Annotated[float, Field(ge=0, le=1)] | None = None
+    replicate: Annotated[float, Field(ge=0, le=1)] | None = None
+
+
 class Extra(Strict):
     """Fields of the job file that neither OpenAI nor Nebius has a name for."""
 
@@ -86,6 +93,7 @@ class Extra(Strict):
     eval_batches: Count | None = None
     save_every: Count | None = None
     early_stopping: Count | None = None
+    verify: Verify | None = None
     budget: Annotated[Decimal, Field(gt=0, max_digits=18, decimal_places=9)] | None = None
 
 
@@ -167,6 +175,7 @@ def job_file(request: JobRequest, name: str, origin: Record, data: dict[str, str
             columns=extra.columns,
         ),
         train=train | extra.model_dump(include=same_names, exclude_none=True),
+        verify=extra.verify and extra.verify.model_dump(exclude_none=True),
     )
 
 

@@ -9,6 +9,7 @@
 #include "broker/billing/terms.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/groups.h"
+#include "broker/devices/machines.h"
 #include "broker/devices/pairs.h"
 #include "broker/devices/rate.h"
 #include "broker/devices/second_key.h"
@@ -19,7 +20,6 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/state/vouch.h"
 #include "job/cost.h"
 #include "rules/fit.h"
 
@@ -304,7 +304,8 @@ static void lone_key_note(const struct gm_broker *broker, struct gm_broker_job *
         supply->eligible_mono_ms = broker->event->now.mono_ms;
 }
 
-/* Adds the peer's devices to the job's supply, and returns whether any can run its segments. */
+/* Adds the peer's devices to the job's supply, and returns whether it offers one that can run its
+ * segments. */
 static bool peer_supply_add(const struct gm_broker *broker, struct gm_broker_job *job,
                             const struct gm_broker_peer *peer)
 {
@@ -319,7 +320,8 @@ static bool peer_supply_add(const struct gm_broker *broker, struct gm_broker_job
         shard_supply_add(broker, job, &request);
         if (device.fits_segments)
             segment_supply_add(broker, job, &request, device.flops_per_s);
-        fits |= device.fits_segments;
+        fits |= device.fits_segments &&
+                gm_broker_device_is_offered(broker, peer, slot, broker->event->now.mono_ms);
     }
     return fits;
 }

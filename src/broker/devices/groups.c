@@ -7,7 +7,7 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/vouch.h"
+#include "broker/state/trust.h"
 
 enum { ASK_MS = 30000 }; /* An idle slot asks for work again within this time. */
 

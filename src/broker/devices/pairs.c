@@ -1,6 +1,5 @@
 #include "broker/devices/pairs.h"
 
-#include <math.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -187,8 +186,9 @@ static void failed_checkers_drop(const struct gm_broker *broker, struct gm_broke
 static bool checkers_draw(const struct gm_broker *broker, struct gm_broker_job *job)
 {
     const struct gm_broker_second_key *all = &job->segments.second;
-    const double keys = round(gm_broker_checkers_effective_count(broker, job, may_check));
-    const uint64_t wanted = gm_u64_min((uint64_t)ceil(keys / 2), job->recipe.shard_count);
+    const uint64_t keys =
+        (uint64_t)(gm_broker_checkers_effective_count(broker, job, may_check) + 0.5);
+    const uint64_t wanted = gm_u64_min((keys + 1) / 2, job->recipe.shard_count);
     uint64_t count = 0, draws = 0;
     for (size_t i = 0; i < all->pair_count; i++)
         count += all->pairs[i]->drawn;

@@ -1,5 +1,5 @@
 /* Gives each key a second key of its own, which repeats its shards or DiLoCo replicas in a job with
-   twins (docs/internals/audits.md#twins-in-shards).
+   twins (docs/internals/market.md#twins-in-shards).
 
    A draw for every key would let an owner of many keys draw until one of them gets an accomplice.
    So the job draws its checkers once, by the lottery of second_key.h: half as many as the market

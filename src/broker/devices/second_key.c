@@ -16,7 +16,6 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/state/vouch.h"
 #include "rules/draw.h"
 #include "rules/fit.h"
 #include "trust/audit_seed.h"

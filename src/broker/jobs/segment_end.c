@@ -22,7 +22,6 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/state/vouch.h"
 
 void gm_broker_unused_steps_refund(const struct gm_broker *broker, struct gm_broker_job *job,
                                    const struct gm_broker_segment *segment)

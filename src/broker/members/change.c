@@ -30,6 +30,10 @@ static enum gm_status fields_set(const struct gm_broker *broker,
     if (member->roles == 0 || member->roles > GM_ROLES_ALL || member->weight > GM_MEMBER_WEIGHT_MAX)
         return gm_error_set(err, GM_USAGE, "a member needs a role, and a weight of at most %d",
                             GM_MEMBER_WEIGHT_MAX);
+    if (set->vouched != GM_AS_IT_IS && set->vouched > 1)
+        return gm_error_set(err, GM_USAGE, "a member is either vouched for or not");
+    if (set->vouched != GM_AS_IT_IS)
+        member->vouched = set->vouched == 1;
     if (is_none(set->name))
         member->name[0] = '\0';
     else if (set->name.size_bytes > 0)
@@ -81,6 +85,7 @@ static enum gm_status member_action_apply(const struct gm_broker *broker,
     }
     case GM_MEMBER_REMOVE:
         member->removed = true;
+        member->vouched = false;
         break;
     }
     return recorded ? GM_OK
@@ -90,7 +95,7 @@ static enum gm_status member_action_apply(const struct gm_broker *broker,
 static bool rights_equal(const struct gm_broker_member *a, const struct gm_broker_member *b)
 {
     return a->roles == b->roles && a->removed == b->removed && a->banned == b->banned &&
-           strcmp(a->groups, b->groups) == 0;
+           a->vouched == b->vouched && strcmp(a->groups, b->groups) == 0;
 }
 
 static bool settings_equal(const struct gm_broker_member *a, const struct gm_broker_member *b)
@@ -98,6 +103,21 @@ static bool settings_equal(const struct gm_broker_member *a, const struct gm_bro
     return a->weight == b->weight && a->jobs_max == b->jobs_max &&
            a->stage_bytes_max == b->stage_bytes_max && a->requests_per_s == b->requests_per_s &&
            strcmp(a->name, b->name) == 0;
+}
+
+/* Whether the operator declines to vouch for a key that an invitation could still vouch for. */
+static bool overrules_invitation(const struct gm_broker *broker,
+                                 const struct gm_msg_member_set *set,
+                                 const struct gm_broker_member *member)
+{
+    if (set->action > GM_MEMBER_SET || set->vouched != 0)
+        return false;
+    for (size_t i = 0; i < broker->roster.invitation_count; i++) {
+        const struct gm_broker_invitation *invitation = broker->roster.invitations[i];
+        if (invitation->vouches && invitation->first_version >= member->decided_version)
+            return true;
+    }
+    return false;
 }
 
 enum gm_status gm_broker_member_change(struct gm_broker *broker,
@@ -112,12 +132,13 @@ enum gm_status gm_broker_member_change(struct gm_broker *broker,
     const struct gm_broker_member before =
         record != NULL ? *record : (struct gm_broker_member){.key = *key, .removed = true};
     struct gm_broker_member member = before;
+    const bool overrules = overrules_invitation(broker, set, &before);
     if (member_action_apply(broker, set, &member, err) != GM_OK ||
-        (rights_equal(&before, &member) && settings_equal(&before, &member)))
+        (!overrules && rights_equal(&before, &member) && settings_equal(&before, &member)))
         return GM_OK;
     /* Invitations older than `decided_version` stop working for this key. Adding a key for the
        first time takes nothing from it, so then they stay valid. */
-    if (!rights_equal(&before, &member) && (record != NULL || member.banned))
+    if (overrules || (!rights_equal(&before, &member) && (record != NULL || member.banned)))
         member.decided_version = gm_broker_members_version(broker);
     GM_TRY(gm_broker_member_store(broker, &member));
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO, "the operator has %s key %s%s%s",

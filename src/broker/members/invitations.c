@@ -47,6 +47,7 @@ static enum gm_status invitation_fill(const struct gm_broker *broker,
 {
     out->roles = invite->roles;
     out->uses = invite->uses;
+    out->vouches = invite->vouches != 0;
     out->expires_unix_ms = broker->event->now.unix_ms + invite->valid_ms;
     if (invite->roles == 0 || invite->uses == 0 || invite->valid_ms == 0)
         return gm_error_set(err, GM_USAGE, "an invitation needs a role, a use and time to use it");
@@ -133,6 +134,7 @@ static enum gm_status invitation_rights_grant(const struct gm_broker *broker,
                                               struct gm_broker_member *member, struct gm_error *err)
 {
     member->roles |= invitation->roles;
+    member->vouched |= invitation->vouches;
     if (invitation->name[0] != '\0')
         memcpy(member->name, invitation->name, sizeof member->name);
     else if (member->joined_unix_ms == 0 && wanted_name.size_bytes > 0)
@@ -170,7 +172,7 @@ enum gm_status gm_broker_invitation_redeem(struct gm_broker *broker,
     else if (record != NULL)
         member.decided_version = record->decided_version;
     if (invitation_rights_grant(broker, found, redeem->name, &member, err) != GM_OK ||
-        (before != NULL && before->roles == member.roles &&
+        (before != NULL && before->roles == member.roles && before->vouched == member.vouched &&
          strcmp(before->name, member.name) == 0 && strcmp(before->groups, member.groups) == 0))
         return GM_OK;
     struct gm_broker_invitation invitation = *found;

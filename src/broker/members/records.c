@@ -10,8 +10,8 @@
 #include "trust/cbor/schema.h"
 
 /* Members, invitations and the access mode are all stored as {0: version, 1: name, 2: groups, 3:
-   [numbers]}. The version comes first, so that two stores can be merged without knowing the
-   rest. */
+   [numbers]}, with 4: true if they vouch. The version comes first, so that two stores can be merged
+   without knowing the rest. */
 enum { NUMBERS = 9 };
 struct record {
     enum gm_entry_kind kind;
@@ -20,6 +20,7 @@ struct record {
     uint64_t version;
     uint64_t numbers[NUMBERS];
     char name[GM_MEMBER_NAME_SIZE], groups[GM_MEMBER_GROUPS_SIZE];
+    bool vouched;
 };
 
 static const struct gm_schema_field record_fields[] = {
@@ -27,6 +28,7 @@ static const struct gm_schema_field record_fields[] = {
     GM_SCHEMA_FIELD(struct record, 1, name, &gm_schema_text),
     GM_SCHEMA_FIELD(struct record, 2, groups, &gm_schema_text),
     GM_SCHEMA_FIELD(struct record, 3, numbers, &gm_schema_uints),
+    GM_SCHEMA_FIELD(struct record, 4, vouched, &gm_schema_bool, .optional = true),
     GM_SCHEMA_END,
 };
 
@@ -42,7 +44,8 @@ static struct record member_record(const struct gm_broker_member *m)
     const struct record record = {GM_ENTRY_MEMBER, m->key.bytes, m->version,
                                   .numbers = {m->roles, m->banned, m->removed, m->weight,
                                               m->jobs_max, m->stage_bytes_max, m->requests_per_s,
-                                              m->joined_unix_ms, m->decided_version}};
+                                              m->joined_unix_ms, m->decided_version},
+                                  .vouched = m->vouched};
     return record_with_names(record, m->name, m->groups);
 }
 
@@ -50,7 +53,8 @@ static struct record invitation_record(const struct gm_broker_invitation *i)
 {
     const struct record record = {
         GM_ENTRY_INVITATION, i->id.bytes, i->version,
-        .numbers = {i->roles, i->uses, i->used, i->expires_unix_ms, i->revoked, i->first_version}};
+        .numbers = {i->roles, i->uses, i->used, i->expires_unix_ms, i->revoked, i->first_version},
+        .vouched = i->vouches};
     return record_with_names(record, i->name, i->groups);
 }
 
@@ -100,6 +104,15 @@ size_t gm_broker_invitation_index_find(const struct gm_broker *broker, const str
                         id->bytes, compare_invitation, found);
 }
 
+/* Vouching decides which keys need a twin, so the jobs look at their workers again, and waiting
+   requests at the jobs. */
+static void vouching_change_announce(struct gm_broker *broker)
+{
+    broker->offers_serial++;
+    for (size_t i = 0; i < broker->index.active_count; i++)
+        broker->index.active[i]->news = broker->index.active[i]->touched = true;
+}
+
 static enum gm_status member_set(struct gm_broker *broker, const struct gm_broker_member *member)
 {
     int found;
@@ -107,6 +120,8 @@ static enum gm_status member_set(struct gm_broker *broker, const struct gm_broke
     struct gm_broker_member *own = found ? broker->roster.members[at] : gm_mem_new(1, sizeof *own);
     if (own == NULL)
         return GM_NO_MEMORY;
+    if (member->vouched != (found && own->vouched))
+        vouching_change_announce(broker);
     *own = *member;
     return found ? GM_OK
                  : gm_list_insert((void ***)&broker->roster.members, &broker->roster.member_count,
@@ -203,6 +218,7 @@ static enum gm_status member_load(struct gm_broker *broker, const struct record 
         .roles = n[0] & GM_ROLES_ALL,
         .banned = n[1] != 0,
         .removed = n[2] != 0,
+        .vouched = record->vouched,
         .weight = n[3],
         .jobs_max = n[4],
         .stage_bytes_max = n[5],
@@ -226,6 +242,7 @@ static enum gm_status invitation_load(struct gm_broker *broker, const struct rec
         .used = n[2],
         .expires_unix_ms = n[3],
         .revoked = n[4] != 0,
+        .vouches = record->vouched,
         .first_version = n[5],
         .version = record->version,
     };

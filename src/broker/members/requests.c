@@ -36,6 +36,7 @@ static void member_write(const struct gm_broker *broker, size_t at, struct gm_bu
                                          : "member");
     names_write(out, "roles", gm_roles_name(member->roles));
     names_write(out, "groups", member->groups);
+    gm_json_write_bool(out, "vouched", member->vouched);
     gm_json_write_bool(out, "proven_liar", worker != NULL && worker->banned);
     gm_json_write_u64(out, "weight", member->weight);
     gm_json_write_u64(out, "max_jobs", member->jobs_max);
@@ -57,6 +58,7 @@ static void invitation_write(const struct gm_broker *broker, size_t at, struct g
                                                                        : "expired");
     names_write(out, "roles", gm_roles_name(invitation->roles));
     names_write(out, "groups", invitation->groups);
+    gm_json_write_bool(out, "vouches", invitation->vouches);
     gm_json_write_u64(out, "uses", invitation->uses);
     gm_json_write_u64(out, "used", invitation->used);
     gm_json_write_u64(out, "expires", invitation->expires_unix_ms / 1000);
@@ -102,7 +104,8 @@ static enum gm_status listing_reply(struct gm_broker *broker, bool members,
 static enum gm_status invitation_redeemed_reply(struct gm_broker *broker)
 {
     const struct gm_broker_member *member = gm_broker_member_find(broker, &broker->event->peer);
-    struct gm_message reply = {.type = GM_MESSAGE_REDEEMED, .redeemed.roles = member->roles};
+    struct gm_message reply = {.type = GM_MESSAGE_REDEEMED,
+                               .redeemed = {.roles = member->roles, .vouched = member->vouched}};
     GM_TRY(gm_broker_out_copy(broker->out, gm_names_from_text(member->name), &reply.redeemed.name));
     GM_TRY(gm_broker_out_copy(broker->out, gm_names_from_text(member->groups),
                               &reply.redeemed.groups));

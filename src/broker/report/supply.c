@@ -12,7 +12,7 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "broker/state/vouch.h"
+#include "broker/state/trust.h"
 
 enum {
     ROWS_BYTES = GM_SUPPLY_ROWS * GM_SUPPLY_ROW_BYTES

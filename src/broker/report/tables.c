@@ -413,6 +413,7 @@ static bool member_get(const void *ctx, size_t at, struct gm_row *row)
     gm_row_text(row, "label", gm_broker_presence_of(broker, &member->key)->label);
     gm_row_text(row, "roles", roles[member->roles & GM_ROLES_ALL]);
     gm_row_text(row, "groups", member->groups);
+    gm_row_flag(row, "vouched", member->vouched);
     gm_row_count(row, "joined_unix_ms", member->joined_unix_ms);
     return !member->removed;
 }

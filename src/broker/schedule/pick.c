@@ -20,7 +20,7 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/vouch.h"
+#include "broker/state/trust.h"
 #include "broker/verify/straggler.h"
 #include "rules/fit.h"
 #include "trust/audit_seed.h"

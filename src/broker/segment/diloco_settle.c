@@ -7,7 +7,7 @@
 #include "broker/segment/diloco_plan.h"
 #include "broker/segment/divergence.h"
 #include "broker/state/table.h"
-#include "broker/state/vouch.h"
+#include "broker/state/trust.h"
 
 /* Turns a run that lost the race into a replay of the winner. Its steps were real work, and the
    winner's hash chain shows whether they were right. */

@@ -106,6 +106,7 @@ enum gm_status gm_broker_run_mismatch_handle(struct gm_broker *broker, struct gm
 {
     if (!gm_broker_is_challenger(second) && gm_broker_challenger_of(job, segment) == NULL &&
         !claim_skips_recheck(job, segment, second)) {
+        char keys[2][GM_KEY_HEX_SIZE];
         *changed = true;
         second->checks = segment->lease->id;
         if (segment->second == GM_BROKER_SECOND_DRAWN && !segment->owed)
@@ -119,8 +120,11 @@ enum gm_status gm_broker_run_mismatch_handle(struct gm_broker *broker, struct gm
         GM_TRY(dispute_stage_begin(broker, job, second, GM_BROKER_DISPUTE_TRACE,
                                    (struct gm_query_place){0}));
         return gm_broker_out_line(broker->out, GM_LOG_WARN,
-                                  "job %s: a replay differs in step %u; both workers run it again",
-                                  job->recipe.name, differing_step(job, segment, second));
+                                  "job %s: a replay differs in step %u; both workers run it again "
+                                  "(first key %.16s, second key %.16s)",
+                                  job->recipe.name, differing_step(job, segment, second),
+                                  gm_key_public_hex(keys[0], &segment->lease->key),
+                                  gm_key_public_hex(keys[1], &second->lease->key));
     }
     if (segment->doubted || !challenge_is_credible(broker, job, segment, second))
         return GM_OK;

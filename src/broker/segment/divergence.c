@@ -11,7 +11,7 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/vouch.h"
+#include "broker/state/trust.h"
 #include "trust/blake3/blake3.h"
 
 /* Stores a claim of NaN as a run with an unpaid lease of its own, since the segment's lease ends

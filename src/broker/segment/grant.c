@@ -10,7 +10,7 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
-#include "broker/state/vouch.h"
+#include "broker/state/trust.h"
 #include "trust/blake3/blake3.h"
 
 enum gm_status gm_broker_segment_grant(struct gm_broker *broker,

@@ -27,7 +27,7 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/vouch.h"
+#include "broker/state/trust.h"
 #include "rules/fit.h"
 #include "rules/length.h"
 

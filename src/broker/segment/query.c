@@ -13,7 +13,7 @@
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/vouch.h"
+#include "broker/state/trust.h"
 #include "rules/audit.h"
 #include "trust/audit_seed.h"
 

@@ -18,7 +18,7 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/vouch.h"
+#include "broker/state/trust.h"
 
 /* ---- audits that find mostly zeros ---- */
 

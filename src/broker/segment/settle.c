@@ -28,7 +28,6 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/state/vouch.h"
 #include "rules/length.h"
 
 /* ---- adoption: the job continues from a segment's state ---- */

@@ -20,7 +20,7 @@ struct gm_broker_member {
     /* The operator has banned the key. A ban for proven cheating is in gm_broker_worker. */
     bool banned;
     bool removed;
-    bool vouched; /* The operator vouches for the key's results (vouch.h). */
+    bool vouched; /* The operator vouches for the key's results (trust.h). */
     /* The operator's settings for this key, where 0 means the broker's default. */
     uint64_t weight; /* The key's weight in fair-share scheduling. */
     uint64_t jobs_max, stage_bytes_max, requests_per_s;

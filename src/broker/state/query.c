@@ -1,5 +1,5 @@
 #include "broker/state/query.h"
-#include "broker/state/vouch.h"
+#include "broker/state/trust.h"
 
 #include <assert.h>
 #include <string.h>

@@ -5,6 +5,18 @@
 
 #include "broker/state/state.h"
 
+/* Whether the key is a trusted worker's, or the job's buyer or the operator vouches for it. That
+ * spares it the twin, probation and the replays that a job would wait for. It gives no other right,
+ * and the key is still audited. */
+bool gm_broker_is_vouched(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_key_public *key);
+/* Whether a second key has to repeat all that this key computes for the job. */
+bool gm_broker_needs_twin(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_key_public *key);
+/* Whether the segment's steps stand on its worker's word. */
+bool gm_broker_run_is_vouched(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_broker_segment *segment);
+
 /* The share of a key's tasks of this size that a second operator gets too, in parts of a million:
    1/n, where the key has verified n times as much, but not below the broker's and the job's. */
 uint32_t gm_broker_replica_ppm(const struct gm_broker *broker, const struct gm_broker_job *job,

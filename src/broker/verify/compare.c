@@ -156,6 +156,7 @@ enum gm_status gm_broker_replica_compare(struct gm_broker *broker, struct gm_bro
                                          struct gm_broker_task *task, struct gm_broker_lease *lease,
                                          const struct gm_broker_given *given)
 {
+    char first[GM_KEY_HEX_SIZE], second[GM_KEY_HEX_SIZE];
     lease->state = GM_BROKER_LEASE_DONE;
     gm_broker_mark_set(&lease->mark);
     gm_broker_mark_set(&task->mark);
@@ -171,7 +172,9 @@ enum gm_status gm_broker_replica_compare(struct gm_broker *broker, struct gm_bro
     task->replica = GM_BROKER_REPLICA_DISPUTED;
     task->replay = GM_BROKER_FORCED;
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
-                              "job %s: step %u %s %u: two workers differ; a trusted worker decides",
+                              "job %s: step %u %s %u: two workers differ; a trusted worker decides "
+                              "(first key %.16s, second key %.16s)",
                               job->recipe.name, task->id.step, gm_task_kind_name(task->id.kind),
-                              task->id.index);
+                              task->id.index, gm_key_public_hex(first, &task->key),
+                              gm_key_public_hex(second, &lease->key));
 }

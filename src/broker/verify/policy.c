@@ -13,7 +13,6 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/state/vouch.h"
 #include "broker/verify/result.h"
 #include "job/best.h"
 

@@ -27,6 +27,8 @@ static const char *cell_of(const json_t *row, const char *field, char out[static
     }
     if (strcmp(field, "state") == 0 && json_is_true(json_object_get(row, "proven_liar")))
         return "banned for a lie";
+    if (json_is_true(value))
+        return "yes";
     if (strcmp(field, "expires") == 0)
         return gm_text_from_time(out, number);
     if (number > 0 && strcmp(field, "max_staged_bytes") == 0)
@@ -39,20 +41,22 @@ static const char *cell_of(const json_t *row, const char *field, char out[static
 struct column {
     const char *heading, *field;
 };
-enum { COLUMNS_MAX = 11 };
+enum { COLUMNS_MAX = 12 };
 static const struct column member_columns[COLUMNS_MAX] = {{"NAME", "name"},
                                                           {"KEY", "key"},
                                                           {"STATE", "state"},
                                                           {"ROLES", "roles"},
                                                           {"GROUPS", "groups"},
+                                                          {"VOUCHED", "vouched"},
                                                           {"WEIGHT", "weight"},
                                                           {"JOBS", "max_jobs"},
                                                           {"STAGED", "max_staged_bytes"},
                                                           {"REQUESTS", "max_requests_per_s"},
                                                           {"LABEL", "label"}};
 static const struct column invitation_columns[COLUMNS_MAX] = {
-    {"ID", "id"},         {"STATE", "state"}, {"NAME", "name"}, {"ROLES", "roles"},
-    {"GROUPS", "groups"}, {"USED", "used"},   {"USES", "uses"}, {"EXPIRES", "expires"}};
+    {"ID", "id"},       {"STATE", "state"},   {"NAME", "name"},
+    {"ROLES", "roles"}, {"GROUPS", "groups"}, {"VOUCHES", "vouches"},
+    {"USED", "used"},   {"USES", "uses"},     {"EXPIRES", "expires"}};
 
 static void table_print(const json_t *rows, const struct column *columns)
 {

@@ -109,6 +109,8 @@ static enum gm_status jobs_read(const struct gm_args *args, struct jobs *jobs, s
     for (size_t i = 0; i < args->operand_count; i++) {
         struct gm_composed *composed = &jobs->composed[i];
         GM_TRY(job_read(gm_args_job(args, args->operands[i]), jobs->store, composed, err));
+        if (gm_composed_has_twins(composed))
+            composed->recipe.replicate_ppm = GM_PPM;
         jobs->list[jobs->count++] =
             (struct gm_simulate_job){.recipe = &composed->recipe,
                                      .programs = &composed->programs,

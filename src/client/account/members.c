@@ -40,7 +40,8 @@ static enum gm_status member_find(struct gm_market *market, const char *text,
                                                       .weight = GM_AS_IT_IS,
                                                       .jobs_max = GM_AS_IT_IS,
                                                       .stage_bytes_max = GM_AS_IT_IS,
-                                                      .requests_per_s = GM_AS_IT_IS}};
+                                                      .requests_per_s = GM_AS_IT_IS,
+                                                      .vouched = GM_AS_IT_IS}};
     struct gm_reply reply;
     json_t *rows;
     int line;
@@ -79,7 +80,8 @@ enum gm_status gm_market_invitation_redeem(struct gm_market *market, const char 
     request.redeem.name = gm_message_text(name == NULL ? "" : name);
     GM_TRY(gm_market_members_request(market, &request, GM_MESSAGE_REDEEMED, &reply, err));
     const struct gm_msg_redeemed *member = &reply.message.redeemed;
-    *out = (struct gm_member_view){.key = market->key.public_key, .roles = member->roles};
+    *out = (struct gm_member_view){
+        .key = market->key.public_key, .roles = member->roles, .vouched = member->vouched != 0};
     text_copy(out->name, sizeof out->name, member->name);
     text_copy(out->groups, sizeof out->groups, member->groups);
     gm_reply_fini(&reply);

@@ -10,6 +10,7 @@ struct gm_member_view {
     char name[GM_MEMBER_NAME_SIZE];     /* empty if the member has no name */
     char groups[GM_MEMBER_GROUPS_SIZE]; /* separated by commas */
     uint64_t roles;                     /* a set of enum gm_member_role */
+    bool vouched;                       /* The operator vouches for the key's results. */
 };
 
 /* Makes the market's key a member; doing it again costs no further use of the invitation. `name`

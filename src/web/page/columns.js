@@ -115,6 +115,7 @@ const members = () => ({
     { title: "Roles", field: "roles", kind: "wide", cell: (member) => member.roles },
     { title: "Groups", field: "groups", kind: "wide main",
       cell: ({ groups }) => html("span", { class: "clip" }, groups.replaceAll(",", ", ") || soft(NONE)) },
+    { title: "Vouched", field: "vouched", kind: "wide", cell: ({ vouched }) => vouched ? "yes" : soft(NONE) },
     number("Joined", "joined_unix_ms", dateTime),
   ],
 });

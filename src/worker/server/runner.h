@@ -63,10 +63,11 @@ struct gm_runner_config {
     uint64_t machine;                    /* names the process in PRESENCE */
     bool segments;                       /* it takes leases for many steps */
     enum gm_lie lie;                     /* a drill */
-    uint64_t lie_after;                  /* this many tasks of a slot, which are honest */
-    uint64_t price_min;                  /* worker/worker.h */
-    bool paid_only;                      /* the same */
-    const struct gm_policy *policy;      /* likewise */
+    enum gm_lie_span lie_span;
+    uint64_t lie_after;             /* this many tasks of a slot, which are honest */
+    uint64_t price_min;             /* worker/worker.h */
+    bool paid_only;                 /* the same */
+    const struct gm_policy *policy; /* likewise */
     /* Asks a command of the policy's whether the deal is taken; GM_REFUSED: it is not, and why.
        GM_NOT_FOUND: the command cannot start. GM_INVALID: it has failed. In the threads of the
        slots' work. Needed only for a policy that has one. */

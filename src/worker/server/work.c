@@ -102,9 +102,10 @@ static enum gm_status lease_begin(struct gm_slot *slot, const struct gm_lane_job
     }
     gm_task_result_drop(slot->executor, &slot->result);
     gm_buf_fini(&slot->answer);
-    bool lying = slot->run_count++ >= config->lie_after;
-    slot->lie = lying ? config->lie : GM_LIE_NONE;
+    slot->lie = gm_lie_of_task(config->lie, config->lie_span, config->lie_after, slot->run_count++);
     if (slot->lie == GM_LIE_CRASH) {
+        if (config->lie_span == GM_LIE_LAST)
+            gm_clock_wait_ms(GM_LIE_LAST_UPLOAD_MS);
         (void)fputs(GM_LIE_CRASH_TEXT "\n", stderr); /* a line of the log would still be queued */
         gm_process_crash();
     }
