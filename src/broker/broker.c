@@ -113,7 +113,7 @@ enum gm_status gm_broker_new(const struct gm_broker_config *config, struct gm_br
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the broker");
     broker->config = *config;
     broker->wanted = *config;
-    broker->roster.closed = config->access == GM_ACCESS_CLOSED;
+    broker->roster.closed = config->access != GM_ACCESS_OPEN;
     broker->audience = gm_key_thumbprint(&config->key->public_key);
     *out = broker;
     return GM_OK;

@@ -55,7 +55,7 @@ struct gm_broker_requests {
     enum gm_status (*find)(void *ctx, const struct gm_entry_key *key, uint8_t *record, bool *found);
 };
 
-/* Whom the broker serves. KEEP: as it is stored, which for a new broker is open. */
+/* Whom the broker serves. KEEP: as it is stored, which for a new broker is closed. */
 enum gm_broker_access { GM_ACCESS_KEEP, GM_ACCESS_OPEN, GM_ACCESS_CLOSED };
 
 /* The defaults for each key, beside stage_bytes_max (docs/reference/quotas.md). */
@@ -251,6 +251,9 @@ enum gm_status gm_broker_may_send(const struct gm_broker *broker, const struct g
 /* Whether the key may work or buy here. */
 bool gm_broker_serves(const struct gm_broker *broker, const struct gm_key_public *key);
 bool gm_broker_is_closed(const struct gm_broker *broker);
+/* Returns GM_USAGE if a loaded broker was open without its operator's choice, and has none now. */
+enum gm_status gm_broker_access_check(const struct gm_broker *broker,
+                                      struct gm_error *err) GM_MUST_USE;
 
 /* May this key read the blob? Inputs of its live leases; of its own jobs recipe, programs, data and
    states. */

@@ -24,6 +24,18 @@ enum gm_status gm_broker_migration_prepare(struct gm_broker *broker, struct gm_b
     return GM_OK;
 }
 
+enum gm_status gm_broker_access_check(const struct gm_broker *broker, struct gm_error *err)
+{
+    const struct gm_broker_stored_access *access = &broker->roster.access;
+    const bool is_new = broker->migration != NULL && !broker->migration->has_entries;
+    if (is_new || access->closed || access->opened || broker->wanted.access != GM_ACCESS_KEEP)
+        return GM_OK;
+    return gm_error_set(err, GM_USAGE,
+                        "this broker was open, so anybody could submit jobs and, as a worker, read "
+                        "their data. Start it once with --open to keep that, or with --closed to "
+                        "serve only members (gradmill invite); the choice is stored");
+}
+
 void gm_broker_migration_free(struct gm_broker *broker)
 {
     if (broker->migration == NULL)

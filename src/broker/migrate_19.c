@@ -326,6 +326,11 @@ static enum gm_status broker_repair(struct gm_broker *broker)
     GM_TRY(gm_broker_restore_budgets_refund(broker));
     for (size_t i = 0; i < broker->job_count; i++) {
         struct gm_broker_job *job = broker->jobs[i];
+        /* The jobs of a closed broker stay with its members if it is opened. */
+        if (broker->roster.access.closed) {
+            job->members_only = true;
+            gm_broker_job_visit(job);
+        }
         if (job->state == GM_JOB_RUNNING && job->segments.count > 0)
             GM_TRY(unstaged_disputes_discard(broker, job));
         if (job->state == GM_JOB_RUNNING)

@@ -10,9 +10,10 @@
 #include "base/text.h"
 #include "buyer/job_json.h"
 #include "client/assurance.h"
+#include "client/consent.h"
 #include "job/cost.h"
 
-enum { NOTES_MAX = 14 };
+enum { NOTES_MAX = 15 };
 
 /* Sentences that accompany a quote, with caveats that its numbers do not show. */
 struct notes {
@@ -95,6 +96,8 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
                        const char *currency, struct notes *notes)
 {
     const struct gm_estimate *quote = &quoted->quote;
+    if (quoted->needs_workers)
+        NOTE(notes, "The job would be refused: " GM_CONSENT_TEXT ".");
     device_notes_add(quoted, notes);
     if (quote->group.offered > 1) {
         char *note = notes->at[notes->count];
@@ -309,5 +312,6 @@ json_t *gm_market_quote_json(const struct gm_market_quote *quoted,
     char *text = gm_memory_stream_close(&memory);
     json_t *quote = text != NULL ? quote_json(quoted, currency, &notes, text) : NULL;
     gm_mem_free(text);
+    (void)json_object_set_new(quote, "needs_workers", json_boolean(quoted->needs_workers));
     return gm_unreached_json_add(quote, &quoted->unreached);
 }

@@ -33,6 +33,7 @@ void gm_simulate_broker_init(struct gm_sim_broker *at, struct gm_market_sim *sim
     gm_broker_out_init(&at->decided);
     gm_broker_config_init(config);
     config->key = &sim->key;
+    config->access = GM_ACCESS_OPEN;
     config->house = sim->trusted;
     config->house_count = sim->options.house_count;
     config->price = sim->options.price;

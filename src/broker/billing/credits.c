@@ -36,7 +36,8 @@ enum gm_status gm_broker_terms_ask(struct gm_broker *broker)
     reply.terms = (struct gm_msg_terms){.price = gm_broker_price(broker),
                                         .fee_ppm = broker->config.fee_ppm,
                                         .currency = {(const uint8_t *)currency, strlen(currency)},
-                                        .partition = gm_broker_partition_with_room(broker)};
+                                        .partition = gm_broker_partition_with_room(broker),
+                                        .open = !broker->roster.closed};
     if (broker->config.credits_help != NULL)
         reply.terms.help = gm_message_text(broker->config.credits_help);
     GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&broker->ledger.book.terms),

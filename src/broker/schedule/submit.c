@@ -276,6 +276,7 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
         return GM_OK;
     GM_TRY(gm_broker_job_add(broker, number, *id, &job));
     GM_TRY(gm_broker_text_set(&job->workers, workers));
+    job->members_only = broker->roster.closed || submit->members_only != 0;
     job->owner = broker->event->peer;
     job->recipe_root = move->recipe;
     job->state = GM_JOB_RUNNING;

@@ -275,6 +275,8 @@ struct gm_broker_job {
     /* The job was submitted with twins, and withholds each step until a second key has confirmed it
        or somebody vouches for its worker. `recipe` in memory then has the share 1 of replicas. */
     bool twins;
+    /* Without such a list, strangers do not get the job if its broker is opened later. */
+    bool members_only;
     char text[GM_WIRE_TEXT_MAX];       /* The reason why the job ended. */
     struct gm_broker_marks *marks;     /* The broker's list of changed objects. */
     struct gm_broker_job_index *index; /* The broker's index of jobs. */

@@ -62,12 +62,22 @@ bool gm_names_have(struct gm_bytes list, struct gm_bytes name)
     return false;
 }
 
+/* Whether the broker would let the key work if it were closed. */
+static bool is_working_member(const struct gm_broker *broker, const struct gm_key_public *key)
+{
+    const struct gm_broker_member *member = gm_broker_member_find(broker, key);
+    return (member != NULL && (member->roles & GM_ROLE_WORKER) != 0) ||
+           gm_key_public_equal(key, &broker->config.key->public_key);
+}
+
 bool gm_broker_job_admits(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_key_public *key)
 {
     const struct gm_bytes admitted = {job->workers.data, job->workers.size_bytes};
     char hex[GM_KEY_HEX_SIZE];
-    if (admitted.size_bytes == 0 || gm_broker_is_house(broker, key))
+    /* A closed broker keeps strangers out by itself. */
+    const bool needs_member = job->members_only && !broker->roster.closed;
+    if ((admitted.size_bytes == 0 && !needs_member) || gm_broker_is_house(broker, key))
         return true;
     const struct gm_broker_member *member = gm_broker_member_record(broker, key);
     /* An open broker still serves a removed key, but not for restricted jobs. */
@@ -75,6 +85,8 @@ bool gm_broker_job_admits(const struct gm_broker *broker, const struct gm_broker
         return false;
     if (gm_broker_is_named_second(job, key))
         return true;
+    if (admitted.size_bytes == 0)
+        return is_working_member(broker, key);
     struct gm_bytes groups = gm_names_from_text(member == NULL ? "" : member->groups);
     for (struct gm_bytes group; gm_names_next(&groups, &group);) {
         if (gm_names_have(admitted, group))

@@ -180,6 +180,7 @@ const struct gm_schema_field gm_broker_job_fields[] = {
     GM_SCHEMA_GROUP(46, "kept_doubt", kept_doubt_fields, .optional = true),
     JOB(47, federation.needs_all_rounds, BIT, .optional = true),
     JOB(48, twins, BIT, .optional = true),
+    JOB(50, members_only, BIT, .optional = true),
     GM_SCHEMA_END,
 };
 
