@@ -17,7 +17,8 @@ _OPTION = re.compile(
     r'^[^:;"]*/[^:;]*(?=:)|"[^"]*"|'
     r"\bgradmill [a-z]+ [^`;]*|(?<![^\s(])--("
     + "|".join(f"{_SWITCHES} {_VALUES}".split())
-    + r")(?![\w-])(?: ([0-9][\w.]*\b)|(:)|(?<=device) (cpu\b|[a-z]+:[0-9]+))?"
+    + r")(?![\w-])(?: ([0-9][\w.]*\b)|(:)"
+    r"|(?:(?<=device)|(?<=workers)) (cpu\b|any\b|[a-z]+:[0-9]+))?"
 )
 _VALUE = r'\{[^{}]*(?:\{[^{}]*){0,2}\}+|"[^"]*"|[\w.+-]*\w'
 _IN_SECTION = re.compile(rf'"(\w+)"(?:: ({_VALUE}))? in "(model|data|train)"')

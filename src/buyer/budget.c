@@ -55,16 +55,17 @@ static enum gm_status worker_names_add(struct gm_buf *list, const char *text, st
     }
 }
 
-/* *out is a view of `room`, and empty if any worker may compute the job. */
+/* The budget's list becomes a view of `room`, and is empty if no workers are named. No member or
+   group can be called "any". */
 static enum gm_status workers_read(const struct gm_args *args,
-                                   uint8_t room[static GM_ADMITTED_BYTES_MAX], struct gm_bytes *out,
-                                   struct gm_error *err)
+                                   uint8_t room[static GM_ADMITTED_BYTES_MAX],
+                                   struct gm_market_budget *out, struct gm_error *err)
 {
     const char *value = gm_args_value(args, "--workers");
     const char *state = gm_args_value(args, "--state");
     enum gm_status status = GM_OK;
     struct gm_buf list;
-    *out = (struct gm_bytes){room, 0};
+    out->workers = (struct gm_bytes){room, 0};
     if (value == NULL)
         return state == NULL ? GM_OK : gm_moved_job_workers_check(state, err);
     gm_buf_init(&list, GM_ADMITTED_BYTES_MAX);
@@ -75,8 +76,9 @@ static enum gm_status workers_read(const struct gm_args *args,
     /* The option was not on the command line, so `value` is from the environment. */
     if (status == GM_OK && list.size_bytes == 0)
         status = worker_names_add(&list, value, err);
-    if (status == GM_OK && (list.size_bytes != 3 || memcmp(list.data, "any", 3) != 0))
-        memcpy(room, list.data, out->size_bytes = list.size_bytes);
+    out->any_worker = list.size_bytes == 3 && memcmp(list.data, "any", 3) == 0;
+    if (status == GM_OK && !out->any_worker)
+        memcpy(room, list.data, out->workers.size_bytes = list.size_bytes);
     gm_buf_fini(&list);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "--workers");
 }
@@ -127,7 +129,7 @@ enum gm_status gm_budget_read(const struct gm_args *args, struct gm_budget_optio
     GM_TRY(gm_budget_max_price_read(args, 0, &budget->price_max, err));
     GM_TRY(gm_budget_redo_share_read(args, GM_REDO_PPM, &budget->redo_ppm, err));
     GM_TRY(payees_read(args, out->payees, &budget->payees, err));
-    GM_TRY(workers_read(args, out->workers, &budget->workers, err));
+    GM_TRY(workers_read(args, out->workers, budget, err));
     GM_TRY(second_key_read(args, &out->second, &budget->second, err));
     return priority_read(args, &budget->priority, err);
 }

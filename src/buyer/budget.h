@@ -19,7 +19,8 @@
 #define GM_WORKERS_OPTION                                                                          \
     {"--workers", "LIST",                                                                          \
      "send the job's data only to these workers: names, groups and keys, separated by commas. "    \
-     "The broker and its operator's trusted workers always get it",                                \
+     "The broker and its operator's trusted workers always get it. An open broker needs this "     \
+     "list, or once the word any, which lets all its workers read your jobs' data",                \
      NULL}
 /* Read this option with gm_args_given, because an id from the environment would be shared by
    unrelated commands. */

@@ -90,6 +90,8 @@ struct gm_market_budget {
     struct gm_bytes payees;          /* as in GM_MESSAGE_SUBMIT */
     uint64_t priority;               /* among the key's jobs */
     struct gm_bytes workers, second; /* the same */
+    bool any_worker;                 /* the buyer gave --workers any (client/consent.h) */
+    bool members_only;               /* as in GM_MESSAGE_SUBMIT; gm_market_send sets it */
     const char *id;                  /* the name of the request (order.h); NULL: one is drawn */
 };
 
@@ -125,7 +127,7 @@ enum gm_status gm_market_compose(struct gm_market *market, const struct gm_job_s
                                  struct gm_error *err) GM_MUST_USE;
 /* Sends what is composed in the same way. The job goes on from `first_step`. */
 enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed *composed,
-                              uint32_t first_step, const struct gm_market_budget *budget,
+                              uint32_t first_step, const struct gm_market_budget *asked,
                               struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;
 
 /* ---- from one broker to another (move.c) ---- */

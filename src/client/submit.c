@@ -9,6 +9,7 @@
 #include "base/warnings.h"
 #include "client/account/members.h"
 #include "client/base.h"
+#include "client/consent.h"
 #include "client/market.h"
 #include "client/offers.h"
 #include "client/order.h"
@@ -233,6 +234,7 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     request.submit.payees = budget->payees;
     request.submit.priority = budget->priority;
     request.submit.workers = budget->workers;
+    request.submit.members_only = budget->members_only;
     request.submit.second = budget->second;
     request.submit.twins = gm_composed_has_twins(composed);
     request.submit.base = base_name(composed);
@@ -321,10 +323,25 @@ static enum gm_status job_deliver_retrying(struct gm_market *market,
     }
 }
 
+/* Refuses a new job whose data strangers could read without the buyer's agreement. A repeated one
+   has its terms already. */
+static enum gm_status readers_settle(struct gm_market *market, const struct gm_market_terms *terms,
+                                     const struct gm_recipe *recipe, const struct gm_order *order,
+                                     struct gm_market_budget *budget, struct gm_error *err)
+{
+    const bool missing = gm_consent_is_missing(market, terms, recipe, budget);
+    if (missing && !order->repeated)
+        return gm_error_set(err, GM_USAGE, GM_CONSENT_TEXT);
+    gm_consent_remember(market, terms, budget);
+    budget->members_only = missing || !terms->is_open;
+    return gm_market_workers_check(market, budget->workers, err);
+}
+
 enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed *composed,
-                              uint32_t first_step, const struct gm_market_budget *budget,
+                              uint32_t first_step, const struct gm_market_budget *asked,
                               struct gm_market_sent *sent, struct gm_error *err)
 {
+    struct gm_market_budget settled = *asked, *budget = &settled;
     struct gm_order order = {.name = budget->id};
     struct gm_market_quote quoted;
     GM_TRY(terms_get_and_route(market, budget, &quoted, err));
@@ -340,7 +357,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
         market->tell(market->tell_ctx,
                      GM_WARNING "--pay has no effect on a job that can be verified");
     GM_TRY(gm_order_begin(market, &order, err));
-    GM_TRY(gm_market_workers_check(market, budget->workers, err));
+    GM_TRY(readers_settle(market, &quoted.terms, &composed->recipe, &order, budget, err));
     *sent = (struct gm_market_sent){
         .profile = composed->recipe.profile,
         .natives = gm_offer_tensor_cores_check(market, &composed->recipe, has_adapter(composed))};
@@ -366,6 +383,7 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
     (void)gm_offer_tensor_cores_check(market, &composed->recipe, has_adapter(composed));
     GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));
+    out->needs_workers = gm_consent_is_missing(market, &out->terms, &composed->recipe, budget);
     return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);
 }
 

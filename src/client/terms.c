@@ -58,6 +58,7 @@ enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_te
     out->price = said->price;
     out->fee_ppm = said->fee_ppm;
     out->partition = (uint32_t)said->partition;
+    out->is_open = said->open != 0;
     out->has_held = terms_token_verify(market, said->token, &out->held);
     out->has_next = terms_token_verify(market, said->next, &out->next) &&
                     /* Announcing the current terms again withdraws a planned change. */

@@ -21,6 +21,7 @@ struct gm_market_terms {
     bool has_held, has_next;
     struct gm_terms_token held, next;
     bool is_private; /* The broker serves only this command, on the user's own hosts. */
+    bool is_open;    /* Any key may work there. */
 };
 /* Returns the text that a quote shows as the cost when the broker charges nothing. */
 const char *gm_market_no_price_text(const struct gm_market_terms *terms);
@@ -45,6 +46,7 @@ struct gm_market_quote {
     struct gm_market_terms terms;
     bool at_sites; /* The job is federated: it runs at the sites that hold the data. */
     bool price_moves;
+    bool needs_workers; /* A submission would be refused without --workers (consent.h). */
     double audit_bytes; /* the size of the evidence for one audit of a segment */
     uint64_t device_count, jobs_running;
     /* The disk space that a worker needs for the data and the base model. */

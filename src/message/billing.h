@@ -20,6 +20,7 @@ struct gm_msg_terms {
     struct gm_bytes help; /* The operator's text on how to get credits may be empty. */
     /* These are the signed terms in force, and those announced to follow. Either may be empty. */
     struct gm_bytes token, next;
+    uint64_t open; /* 1: Any key may work here, and so read the data of jobs. */
 };
 struct gm_msg_supply_ask {
     uint64_t profile;      /* This is the enum gm_profile of the job's gradient tasks. */

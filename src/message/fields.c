@@ -156,6 +156,7 @@ static const struct gm_field submit_fields[] = {
     TEXT(submit, base),
     U64(submit, real_ppm),
     UP_TO(submit, twins, 1),
+    UP_TO(submit, members_only, 1),
     END};
 static const struct gm_field submitted_fields[] = {ID(submitted, job), TEXT(submitted, warning),
                                                    END};
@@ -288,6 +289,7 @@ static const struct gm_field terms_fields[] = {U64(terms, price),
                                                TEXT(terms, help),
                                                BYTES(terms, token, TOKEN_MAX),
                                                BYTES(terms, next, TOKEN_MAX),
+                                               UP_TO(terms, open, 1),
                                                END};
 static const struct gm_field supply_ask_fields[] = {
     U64(supply_ask, profile),    U64(supply_ask, memory_bytes),

@@ -34,6 +34,9 @@ struct gm_msg_submit {
     /* With 1, the job has twins whatever share of replicas its recipe names. The recipe is thus the
        same at a broker as in a local run. */
     uint64_t twins;
+    /* 1: The buyer has not agreed that any worker may read the data, so only members get the job,
+       even if the broker has been opened since the buyer asked for its terms. */
+    uint64_t members_only;
 };
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];

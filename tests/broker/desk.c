@@ -95,6 +95,7 @@ void gm_desk_init(struct gm_desk *desk)
         gm_key_from_seed(&desk->keys[i], seed);
     }
     gm_broker_config_init(&desk->config);
+    desk->config.access = GM_ACCESS_OPEN;
     desk->config.key = &desk->keys[1];
     desk->config.house = &desk->keys[GM_DESK_HOUSE].public_key;
     desk->config.house_count = 1;

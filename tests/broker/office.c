@@ -30,7 +30,7 @@ void office_open(struct office *office)
     config.rules.key = &office->key;
     config.rules.house = &office->house_key.public_key;
     config.rules.house_count = 1;
-    config.rules.access = office->access;
+    config.rules.access = office->access == GM_ACCESS_KEEP ? GM_ACCESS_OPEN : office->access;
     /* The tests' fake results have no intermediate values to audit. */
     config.rules.audit_samples = 0;
     cr_assert_eq(gm_broker_runner_new(&config, &office->runner, &err), GM_OK, "%s", err.text);

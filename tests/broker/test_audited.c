@@ -47,6 +47,7 @@ static void office_open(struct office *office)
     struct gm_broker_runner_config config = {.address = "tcp://127.0.0.1:0",
                                              .folder = office->folder.path};
     gm_broker_config_init(&config.rules);
+    config.rules.access = GM_ACCESS_OPEN;
     config.rules.key = &office->key;
     config.rules.house = &office->house.public_key;
     config.rules.house_count = 1;

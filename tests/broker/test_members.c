@@ -251,6 +251,58 @@ Test(members, closing_a_broker_ends_the_leases_of_strangers_and_leaves_their_job
     story_fini(&story);
 }
 
+Test(members, a_broker_that_was_given_no_choice_is_closed)
+{
+    struct gm_desk desk;
+    gm_desk_init(&desk);
+    access_set(&desk, GM_ACCESS_KEEP);
+    cr_assert_not(is_key_admitted(&desk, STRANGER));
+    gm_desk_restart(&desk);
+    cr_assert_eq(gm_broker_access_check(desk.broker, NULL), GM_OK);
+    gm_desk_fini(&desk);
+}
+
+/* Earlier releases wrote this record for an open broker with members and several partitions. */
+Test(members, an_open_record_that_no_operator_chose_needs_a_choice)
+{
+    static const uint8_t open[] = {0xa4, 0, 1, 1, 0x60, 2, 0x60, 3, 0x89,
+                                   0,    2, 0, 0, 0,    0, 0,    0, 0};
+    const struct gm_entry entry = {.key.kind = GM_ENTRY_ACCESS, .value = {open, sizeof open}};
+    struct gm_desk desk;
+    gm_desk_init(&desk);
+    cr_assert_eq(gm_store_apply(desk.store, &entry, 1, NULL), GM_OK);
+    desk.config.access = GM_ACCESS_KEEP;
+    gm_desk_restart(&desk);
+    cr_assert_eq(gm_broker_access_check(desk.broker, NULL), GM_USAGE);
+    access_set(&desk, GM_ACCESS_OPEN);
+    gm_desk_restart(&desk);
+    cr_assert_eq(gm_broker_access_check(desk.broker, NULL), GM_OK);
+    cr_assert(is_key_admitted(&desk, STRANGER));
+    gm_desk_fini(&desk);
+}
+
+Test(members, opening_a_broker_gives_its_earlier_jobs_to_no_stranger)
+{
+    struct story story = {0};
+    struct gm_desk *desk = &story.desk;
+    gm_lab_init(&story.lab, &story_usual);
+    closed_broker_init(desk);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_ADD, BUYER, "", ""), GM_OK);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_ADD, FIRST, "", ""), GM_OK);
+    story_submit(&story);
+    access_set(desk, GM_ACCESS_OPEN);
+    gm_desk_restart(desk);
+    const struct gm_hash *program = &desk->broker->jobs[0]->recipe.gradient_program;
+    cr_assert_eq(gm_desk_lease(desk, SECOND, 1)->type, GM_MESSAGE_LEASE_NONE);
+    cr_assert_not(gm_broker_may_read(desk->broker, &desk->keys[SECOND].public_key, program));
+    cr_assert_eq(gm_desk_lease(desk, FIRST, 1)->type, GM_MESSAGE_LEASE);
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
+    cr_assert_not(gm_broker_may_read(desk->broker, &desk->keys[FIRST].public_key, program));
+    cr_assert_eq(member_change_send(desk, GM_MEMBER_ADD, SECOND, "", ""), GM_OK);
+    cr_assert_eq(gm_desk_lease(desk, SECOND, 2)->type, GM_MESSAGE_LEASE);
+    story_fini(&story);
+}
+
 /* ---- restricted jobs ---- */
 
 Test(members, a_restricted_job_reaches_its_workers_and_follows_their_group)

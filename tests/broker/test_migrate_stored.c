@@ -68,6 +68,7 @@ static void sample_open(const char *sample)
     gm_blob_store_close(reader.blobs);
     MUST(gm_blob_store_open(path_of(sample, "broker/blobs"), 0, &reader.blobs, &err));
     gm_broker_config_init(&config);
+    config.access = GM_ACCESS_OPEN;
     config.key = &key;
     config.house = &house;
     config.house_count = 1;
@@ -359,4 +360,21 @@ Test(migrate_stored, under_the_same_protocol_that_silence_costs_them)
     cr_assert_gt(lockout_run(), 0);
     cr_assert_null(dispute_find());
     cr_assert_gt(broker->jobs[0]->tally.silent, 0);
+}
+
+/* The broker is started with --open, and then once more from what it has stored. */
+static bool stays_with_members(const char *sample)
+{
+    sample_open(sample);
+    MUST(broker_start());
+    MUST(tick(1));
+    MUST(broker_start());
+    return broker->jobs[0]->members_only;
+}
+
+Test(migrate_stored, only_the_jobs_of_a_closed_broker_stay_with_its_members)
+{
+    cr_assert(stays_with_members("store9-members"));
+    cr_assert(stays_with_members("store19-members"));
+    cr_assert_not(stays_with_members("store7-best"));
 }

@@ -227,7 +227,7 @@ static void standby_failover_try(bool arrived, uint64_t requests, bool noticed)
         gm_desk_init(&desks[i]);
         partition_join(&market, i + 1, &desks[i]);
     }
-    notices_deliver(&market);
+    all_deliver(&market);
     struct gm_store *lagging = gm_desk_store_copy(&desks[0]);
     cr_assert_eq(credit(&desks[0], GM_DESK_WORKER, 700, false, 1), GM_OK);
     cr_assert_eq(credit(&desks[1], GM_DESK_WORKER, 1000, true, 2), GM_BUSY);
@@ -270,7 +270,7 @@ Test(desks, a_standby_sends_no_credits_under_the_number_of_a_lost_message)
         gm_desk_init(&desks[i]);
         partition_join(&market, i + 1, &desks[i]);
     }
-    notices_deliver(&market);
+    all_deliver(&market);
     cr_assert_eq(credit(&desks[0], GM_DESK_WORKER, 100, false, 1), GM_OK);
     struct gm_store *replica = gm_desk_store_copy(&desks[0]);
     cr_assert_eq(credit(&desks[0], GM_DESK_WORKER + 1, 5, true, 2), GM_BUSY);

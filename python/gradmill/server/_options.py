@@ -32,6 +32,7 @@ class Options:
     broker: str | None  # None trains locally, and "" uses the broker that `gradmill join` saved.
     key: str | None
     max_budget: Decimal
+    workers: str | None
     device: dict[str, Any]
     adapter: str  # how chat loads an adapter: "auto", "merged" or "unmerged"
     # The job file version for jobs that start from a base model and do not request one.
@@ -102,6 +103,11 @@ def _parser() -> argparse.ArgumentParser:
         metavar="CREDITS",
         help="the most that one job may spend",
     )
+    add(
+        "--workers",
+        metavar="LIST",
+        help="the workers that may read the jobs' data, as for `gradmill submit`; any: all",
+    )
     add("--device", help="the device for local training and chat, as for `gradmill train`")
     add("--threads", type=int, metavar="N", help="the number of CPU threads for them")
     add(
@@ -126,8 +132,10 @@ def parse() -> Options:
         parser.error("the token needs at least 16 ASCII characters, without spaces")
     if given.broker is not None and given.max_budget is None:
         parser.error("--broker needs --max-budget, the most that one job may spend")
-    if given.broker is None and (given.key or given.max_budget is not None):
-        parser.error("--key and --max-budget need --broker")
+    if given.broker is None and (given.key or given.workers or given.max_budget is not None):
+        parser.error("--key, --workers and --max-budget need --broker")
+    if given.workers == "":
+        parser.error("--workers needs a list of workers, or any")
     if len(dict(given.model)) < len(given.model):
         parser.error("two models have the same name: use --model NAME=MODEL")
     if not 0 <= given.port <= 65535 or given.max_upload < 1:
@@ -142,6 +150,7 @@ def parse() -> Options:
         broker=given.broker,
         key=given.key,
         max_budget=given.max_budget or Decimal(0),
+        workers=given.workers,
         device={"device": given.device, "threads": given.threads},
         adapter=given.adapter,
         job_version=given.job_version,

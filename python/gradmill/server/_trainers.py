@@ -20,6 +20,10 @@ from ._requests import shown_method
 from ._store import Record
 
 _Result = TypeVar("_Result")
+_WORKERS_NEEDED = (
+    "The broker is open, so anybody who works for it could read the data. The server's operator "
+    "must agree with --workers any, or name the workers that may read it."
+)
 _CHECKPOINTS_KEPT = 5  # A broker keeps this many of a job's latest checkpoints.
 _RETRY_S = 2
 # Retry this often even if none of our jobs ends, since other keys or the operator can free quota.
@@ -171,6 +175,7 @@ class Market:
     def __init__(self, options: Options) -> None:
         self._broker = gradmill.Broker(options.broker or None, key=options.key)
         self._max_budget = options.max_budget
+        self._workers = options.workers
         self._device = options.device
         self._reading = Turns()
         self._submitting = Turns()
@@ -222,11 +227,13 @@ class Market:
         return None
 
     def _submit(self, journal: Journal, stop: threading.Event) -> gradmill.Job:
-        control = journal.control(stop)
+        control = {**journal.control(stop), "workers": self._workers}
         with self._submitting.take(journal, stop):
             private = journal.row().private
             if "budget" not in private:
                 quote = self._broker.quote(journal.job_file, **control)
+                if quote["needs_workers"]:
+                    raise ApiError(403, "workers_needed", _WORKERS_NEEDED)
                 asked = private["asked_budget"] and Decimal(private["asked_budget"])
                 budget = _budget_choose(quote, asked, self._max_budget)
                 journal.update({}, budget=f"{budget:f}" if budget else None)

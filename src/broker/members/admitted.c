@@ -79,8 +79,12 @@ bool gm_broker_admitted_workers_text(const struct gm_broker *broker,
                                      char out[static GM_WIRE_TEXT_MAX])
 {
     size_t present = 0;
-    if (job->workers.size_bytes == 0)
-        return false;
+    if (job->workers.size_bytes == 0) {
+        (void)snprintf(out, GM_WIRE_TEXT_MAX,
+                       "it was submitted while the broker was closed, so only members and the "
+                       "operator's trusted workers compute it");
+        return job->members_only && !broker->roster.closed;
+    }
     for (size_t i = 0; i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
         present += !peer->house && is_present(broker, peer) &&

@@ -57,7 +57,7 @@ static struct record invitation_record(const struct gm_broker_invitation *i)
 static struct record access_record(const struct gm_broker_stored_access *a)
 {
     return (struct record){GM_ENTRY_ACCESS, NULL, a->version,
-                           .numbers = {a->closed, a->partition_count}};
+                           .numbers = {a->closed, a->partition_count, a->opened}};
 }
 
 static enum gm_status record_put(struct gm_broker_out *out, struct record record)
@@ -172,14 +172,13 @@ enum gm_status gm_broker_members_begin(struct gm_broker *broker)
     struct gm_broker_stored_access *access = &broker->roster.access;
     const uint32_t partition_count =
         broker->config.partition == 1 ? broker->config.partition_count : 0;
-    const bool grown = partition_count > access->partition_count &&
-                       (broker->roster.member_count > 0 || broker->roster.closed);
-    if (!grown && access->closed == broker->roster.closed)
+    const bool grown = partition_count > access->partition_count, closed = broker->roster.closed;
+    if (!grown && (closed ? access->closed : access->opened))
         return GM_OK;
     for (size_t i = 0; grown && i < broker->roster.member_count; i++)
         GM_TRY(record_publish(broker, member_record(broker->roster.members[i])));
-    *access = (struct gm_broker_stored_access){gm_broker_members_version(broker),
-                                               broker->roster.closed, partition_count};
+    *access = (struct gm_broker_stored_access){gm_broker_members_version(broker), closed,
+                                               partition_count, !closed};
     return record_publish(broker, access_record(access));
 }
 
@@ -247,10 +246,11 @@ enum gm_status gm_broker_members_load(struct gm_broker *broker, const struct gm_
         broker->roster.members_version = record.version;
     if (key->kind != GM_ENTRY_ACCESS)
         return (key->kind == GM_ENTRY_MEMBER ? member_load : invitation_load)(broker, &record);
+    const uint64_t *n = record.numbers;
     broker->roster.access =
-        (struct gm_broker_stored_access){record.version, record.numbers[0] != 0, record.numbers[1]};
+        (struct gm_broker_stored_access){record.version, n[0] != 0, n[1], n[2] != 0};
     if (broker->wanted.access == GM_ACCESS_KEEP)
-        broker->roster.closed = broker->roster.access.closed;
+        broker->roster.closed = !broker->roster.access.opened;
     return GM_OK;
 }
 

@@ -314,7 +314,8 @@ static void access_tell(const struct gm_broker_runner *runner)
 {
     if (gm_broker_is_closed(runner->broker))
         gm_log(runner->config.log, GM_LOG_INFO,
-               "this broker is closed: it serves only members (gradmill invite, gradmill members)");
+               "this broker is closed: let workers and buyers in with gradmill invite or gradmill "
+               "members add, or start it with --open to serve anybody");
     else if (!is_loopback(runner->config.address))
         gm_log(runner->config.log, GM_LOG_WARN,
                "this broker is open: anyone who can reach %s and knows its public key may submit "
@@ -339,6 +340,9 @@ enum gm_status gm_broker_runner_new(const struct gm_broker_runner_config *config
         status = gm_broker_way_back(config->folder, gm_broker_runner_load(runner, err), err);
     if (status == GM_OK)
         status = ledger_open(runner, err);
+    /* The ledger's copy may know of a choice that a restored backup lacks. */
+    if (status == GM_OK)
+        status = gm_broker_access_check(runner->broker, err);
     if (status == GM_OK) {
         access_tell(runner);
         if (!gm_broker_missing(runner->broker).unread)

@@ -73,6 +73,7 @@ struct gm_broker_roster {
     struct gm_broker_stored_access {
         uint64_t version, closed;
         uint64_t partition_count; /* The number of partitions that have been sent all records. */
+        uint64_t opened;          /* The operator gave --open. Earlier releases did not note it. */
     } access;                     /* This is stored as the entry GM_ENTRY_ACCESS. */
     uint64_t members_version;     /* The greatest version of any membership record. */
 };

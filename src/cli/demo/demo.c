@@ -306,7 +306,7 @@ static enum gm_status market_tell(struct story *story, struct gm_error *err)
     struct gm_market_sent sent;
     char text[160];
     struct gm_market_quote quoted;
-    struct gm_market_budget budget = {.redo_ppm = GM_REDO_PPM};
+    struct gm_market_budget budget = {.redo_ppm = GM_REDO_PPM, .any_worker = true};
     const struct gm_job_source source = {.path = path};
     GM_TRY(gm_demo_path(&story->demo, "job.json", NULL, path, err));
     (void)snprintf(text, sizeof text,

@@ -219,25 +219,16 @@ static enum gm_status broker_start(struct gm_demo *demo, struct gm_error *err)
     GM_TRY(gm_demo_path(demo, "house.pub", NULL, house, err));
     GM_TRY(gm_demo_path(demo, "broker", NULL, dir, err));
     GM_TRY(gm_demo_path(demo, "broker.log", NULL, log, err));
-    const char *const args[] = {"broker",
-                                "--listen",
-                                "tcp://127.0.0.1:0",
-                                "--dir",
-                                dir,
-                                "--key",
-                                key,
-                                "--house",
-                                house,
-                                "--heartbeat",
-                                "500ms",
-                                "--segments",
-                                "never",
-                                "--price",
-                                GM_DEMO_PRICE,
-                                "--json",
-                                gm_http_possible() ? "--http" : NULL,
-                                "127.0.0.1:0",
-                                NULL};
+    const char *const args[] = {"broker",      "--open",
+                                "--listen",    "tcp://127.0.0.1:0",
+                                "--dir",       dir,
+                                "--key",       key,
+                                "--house",     house,
+                                "--heartbeat", "500ms",
+                                "--segments",  "never",
+                                "--price",     GM_DEMO_PRICE,
+                                "--json",      gm_http_possible() ? "--http" : NULL,
+                                "127.0.0.1:0", NULL};
     GM_TRY(gm_executable_start(&demo->broker, args, NULL, log, err));
     while (!address_read(demo, log)) {
         if (atomic_load(demo->stop))
@@ -334,6 +325,8 @@ static enum gm_status market_connect(struct gm_demo *demo, struct gm_error *err)
     GM_TRY(gm_demo_path(demo, "requester.key", NULL, path, err));
     GM_TRY(gm_market_connect(demo->address, &demo->broker_key, path, &demo->market, err));
     demo->market_open = true;
+    demo->market.folder =
+        demo->folder; /* The user's config folder must not remember this broker. */
     GM_TRY(gm_demo_path(demo, "broker.key", NULL, path, err));
     GM_TRY(gm_market_connect(demo->address, &demo->broker_key, path, &demo->operator, err));
     demo->operator_open = true;

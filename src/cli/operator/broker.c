@@ -338,9 +338,9 @@ static const struct gm_option broker_options[] = {
     {"--standby", NULL, "run as a standby: take over when the active broker on --store fails",
      NULL},
     {"--key", "FILE", "the broker's secret key", NULL},
-    {"--closed", NULL,
-     "serve only members (gradmill invite); the broker stays closed after a restart", NULL},
-    {"--open", NULL, "serve any key again after --closed; a new broker is open", NULL},
+    {"--open", NULL, "serve strangers, who can then read jobs' data; the choice is stored", NULL},
+    {"--closed", NULL, "serve only members (gradmill invite), as a new broker does; stored too",
+     NULL},
 #include "cli/operator/broker_options.def"
     {NULL, NULL, NULL, NULL},
 };

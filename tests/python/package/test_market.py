@@ -49,6 +49,23 @@ def test_a_broker_gives_the_local_hash(market, broker, job):
     assert bought.id in [status["job"] for status in broker.jobs()]
 
 
+def test_an_open_broker_gets_data_only_with_workers(broker, job, monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+    before = len(broker.jobs())
+    fed = {"base": job["base"], "data": [{"prompt": "tide"}], "objective": {"name": "generate", "tokens": 5}}
+    for call in (
+        lambda: broker.submit(**job),
+        lambda: broker.submit(**fed, out="answers"),
+        lambda: broker.train(**job, out="bought"),
+        lambda: broker.sweep(**job, sweep={"lr": [1e-4]}, out="runs", budget=1),
+    ):
+        with pytest.raises(gradmill.Error, match='is open.*workers="any"'):
+            call()
+    assert broker.quote(**job)["needs_workers"] and len(broker.jobs()) == before
+    broker.submit(**job, workers="any").cancel()
+    broker.submit(**job).cancel()
+
+
 def test_train_attaches_to_the_job_of_its_folder(market, broker, job):
     before = len(broker.jobs())
     broker.submit(**job, budget=5, out="bought")

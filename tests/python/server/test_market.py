@@ -88,3 +88,20 @@ def test_a_job_beyond_the_quota_stays_queued(market, cli, tmp_path):
         until(lambda: "broker_job" in server.jobs.retrieve(last.id).gradmill)
         for status in broker.jobs():
             broker.job(status["job"]).cancel()
+
+
+def test_an_open_broker_gets_data_only_with_workers(market, cli, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+    key = tmp_path / "key"
+    cli("key", "new", key)
+    words = ("--broker", market.line, "--key", key, "--max-budget", "0.01")
+    with gradmill.Broker(market.line, key=key) as broker:
+        market.credit(broker.account()["key"], "0.5")
+        with Server(tmp_path / "s", *words) as server:
+            error = server.wait(server.create()).error
+        assert (error.code, broker.jobs()) == ("workers_needed", [])
+        assert "--workers any" in error.message
+        with Server(tmp_path / "s", *words, "--workers", "any") as server:
+            server.wait(server.create(seed=1), "queued", "running")
+        (status,) = broker.jobs()
+        broker.job(status["job"]).cancel()
