@@ -33,7 +33,7 @@ services:
       bucket: {condition: service_healthy}
     environment: {<<: *bucket, AWS_ENDPOINT_URL: "http://bucket:8333", PGPASSWORD: gradmill}
     command: >
-      broker --key own.key --house house.pub --listen tcp://0.0.0.0:7700 --dir first --standby
+      broker --open --key own.key --house house.pub --listen tcp://0.0.0.0:7700 --dir first --standby
       --store postgres://gradmill@database/gradmill --blobs s3://gradmill/blobs
 
   second:
@@ -46,7 +46,7 @@ services:
     volumes: ["broker:/home/gradmill/broker"] # for the keys
     working_dir: /home/gradmill/broker
     command: >
-      broker --key own.key --house house.pub --listen tcp://0.0.0.0:7700 --dir second --standby
+      broker --open --key own.key --house house.pub --listen tcp://0.0.0.0:7700 --dir second --standby
       --store postgres://gradmill@database/gradmill --blobs s3://gradmill/blobs
 
   house:

@@ -42,8 +42,8 @@ services:
       keys: {condition: service_completed_successfully}
     volumes: ["broker:/home/gradmill/broker"]
     working_dir: /home/gradmill/broker
-    command: broker --key own.key --house house.pub --listen tcp://0.0.0.0:7700
-    # For buyers and workers on this machine; "7700:7700" or "443:7700" lets others in.
+    command: broker --open --key own.key --house house.pub --listen tcp://0.0.0.0:7700
+    # For buyers and workers on this machine; "7700:7700" or "443:7700" lets others in, who may then read jobs' data.
     ports: ["127.0.0.1:7700:7700"]
     healthcheck:
       test: gradmill status --key own.key --broker tcp://127.0.0.1:7700 --broker-key own.key.pub

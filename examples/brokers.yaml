@@ -9,6 +9,7 @@
 #   kubectl create secret generic gradmill-brokers --from-file=secrets
 #   kubectl apply -f brokers.yaml
 #
+# With --open, every pod that reaches the service may work, and so read jobs' data. --closed serves only members.
 # Only the active broker listens, so the service routes to it: --broker tcp://gradmill-broker:7700
 #
 # The standby is never Ready, so a PodDisruptionBudget would block every drain and a rolling update would stall.
@@ -59,7 +60,7 @@ spec:
               cat /market/broker.key >own.key
               [ ! -e state/log/log.key ] || chmod 600 state/log/log.key
               exec gradmill broker --key own.key --house /market/house.key.pub --listen tcp://0.0.0.0:7700 \
-                  --dir state --blobs "$BLOBS" --standby
+                  --dir state --blobs "$BLOBS" --standby --open
           workingDir: /home/gradmill/broker
           env:
             - name: GRADMILL_STORE # an option would show its password in the process list

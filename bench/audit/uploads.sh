@@ -36,10 +36,10 @@ cat >job.json <<'JOB'
              "optimizer": { "name": "sgd", "lr": 0.01 } } }
 JOB
 for name in house buyer; do "$gradmill" key new $name.key >/dev/null 2>&1; done
-start broker broker --house house.key.pub --listen "tcp://127.0.0.1:$port" --http "$http" "$@"
+start broker broker --open --house house.key.pub --listen "tcp://127.0.0.1:$port" --http "$http" "$@"
 start house worker "${market[@]}" --threads 1 --priority normal
 start worker worker "${market[@]}" --threads 1 --priority normal
-timeout 300 "$gradmill" submit job.json --wait --key buyer.key "${market[@]}" 2>&1 | tail -n 1
+timeout 300 "$gradmill" submit job.json --workers any --wait --key buyer.key "${market[@]}" 2>&1 | tail -n 1
 curl -s "$http/metrics?token=$(cat broker/page.token)" | grep -E '^gradmill_(blob_bytes|upload_bytes|results)_total'
 ss -Htinp | grep -A 1 "pid=${pids[2]}," | grep -o 'bytes_sent:[0-9]*' |
     awk -F : '{ sum += $2 } END { print "the worker sent over TCP:", sum }'

@@ -1,8 +1,12 @@
 """Runs a broker on free loopback ports, and the processes that connect to it, for benchmarks."""
+import os
 import pathlib
 import socket
 import subprocess
 import sys
+import tempfile
+
+CONFIG = tempfile.TemporaryDirectory()
 
 
 def free_port() -> int:
@@ -25,12 +29,17 @@ class Market:
         for name in ["broker", "me", *house]:
             subprocess.run([program, "key", "new", f"{name}.key"], cwd=folder, check=True,
                            stdout=subprocess.DEVNULL)
+        # The buyer lets any worker read its data, as after `submit --workers any`.
+        config = pathlib.Path(os.environ.setdefault("XDG_CONFIG_HOME", CONFIG.name))
+        agreed = config / "gradmill" / "workers-any"
+        agreed.mkdir(parents=True, exist_ok=True)
+        (agreed / (folder / "broker.key.pub").read_text().split()[-1]).touch()
         self.port = free_port()
         address = f"tcp://127.0.0.1:{self.port}"
         self.where = ["--broker", address, "--broker-key", "broker.key.pub"]
         keys = [word for name in house for word in ("--house", f"{name}.key.pub")]
-        self.broker = self.start("broker", "--key", "broker.key", *keys, "--listen", address,
-                                 *(more or []))
+        self.broker = self.start("broker", "--open", "--key", "broker.key", *keys,
+                                 "--listen", address, *(more or []))
 
     def start(self, *arguments: str) -> subprocess.Popen[str]:
         """Starts a gradmill process, and returns once it has reported that it is ready."""

@@ -62,6 +62,7 @@ static enum gm_status benchmark_run(const char *folder, struct gm_error *err)
     static struct gm_blob_store *store;
     gm_key_from_seed(&key, (const uint8_t[GM_KEY_SIZE]){1});
     gm_broker_config_init(&config);
+    config.access = GM_ACCESS_OPEN;
     config.key = &key;
     GM_TRY(gm_broker_new(&config, &broker, err));
     GM_TRY(gm_blob_store_open(folder, 0, &store, err));

@@ -39,7 +39,7 @@ export GRADMILL_BROKER="tcp://127.0.0.1:$port" GRADMILL_BROKER_KEY=broker.key.pu
 
 echo "
 The broker and its trusted worker:"
-background broker broker --key broker.key --house house.key.pub --listen "$GRADMILL_BROKER" --dir market
+background broker broker --open --key broker.key --house house.key.pub --listen "$GRADMILL_BROKER" --dir market
 background house worker --key house.key --dir house --threads 1
 
 echo "
@@ -58,7 +58,7 @@ echo "
 The buyer's job:
 $(cat job.json)"
 export GRADMILL_KEY=me.key
-run submit job.json --wait | tee said.txt
+run submit job.json --workers any --wait | tee said.txt
 job=$(sed -n 's/^job *//p' said.txt)
 [ -n "$job" ] || { cat broker.log; exit 1; }
 run fetch "$job" --out result

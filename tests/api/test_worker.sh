@@ -28,6 +28,7 @@ until_true top_says '"why":"[^"]*127.0.0.1'
 finish TERM desk
 
 rm -r "$dir/broker"
+broker_access=--open
 broker_start --segments never
 job_submit job
 worker_start house

@@ -22,7 +22,7 @@ head -n 8 "$sources/examples/chat/chats.jsonl" >chats.jsonl
 expect 0 . key new worker.key
 expect 0 . key new broker.key
 : >broker.log
-"$gradmill" broker --key broker.key --house worker.key.pub --listen tcp://127.0.0.1:0 --dir broker >broker.log 2>&1 &
+"$gradmill" broker --open --key broker.key --house worker.key.pub --listen tcp://127.0.0.1:0 --dir broker >broker.log 2>&1 &
 broker=$!
 trap 'kill $broker 2>/dev/null; wait; rm -rf "$folder"' EXIT
 until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\)$/\1/p' broker.log | head -n 1) && [ "$port" ]; do

@@ -96,7 +96,7 @@ worker_until() {
 }
 expect 0 . key new worker.key
 expect 0 . key new broker.key
-"$gradmill" broker --key broker.key --house worker.key.pub --listen tcp://127.0.0.1:0 --dir broker >broker.log 2>&1 &
+"$gradmill" broker --open --key broker.key --house worker.key.pub --listen tcp://127.0.0.1:0 --dir broker >broker.log 2>&1 &
 broker=$!
 trap 'kill $broker 2>/dev/null; wait; rm -rf "$folder"' EXIT
 until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\)$/\1/p' broker.log | head -n 1) && [ "$port" ]; do

@@ -10,7 +10,7 @@ set -eu
 (
     # shellcheck disable=SC3045 # dash has it, and bash
     ulimit -S -n 64
-    exec "$gradmill" broker --key broker.key --house house.key.pub --listen tcp://127.0.0.1:0 >broker.log 2>&1
+    exec "$gradmill" broker --open --key broker.key --house house.key.pub --listen tcp://127.0.0.1:0 >broker.log 2>&1
 ) &
 broker=$!
 trap 'kill $broker 2>/dev/null; wait; rm -rf "$folder"' EXIT

@@ -18,7 +18,7 @@ expect 4 'exists' key new me.key
 [ "$(params job.json plain)" = "$whole" ] || fail "another result"
 
 : >broker.log
-"$gradmill" broker --key broker.key --house house.key.pub --listen tcp://127.0.0.1:0 --dir broker >broker.log 2>&1 &
+"$gradmill" broker --open --key broker.key --house house.key.pub --listen tcp://127.0.0.1:0 --dir broker >broker.log 2>&1 &
 running=$!
 until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\)$/\1/p' broker.log | head -n 1) && [ "$port" ]; do
     kill -0 $running 2>/dev/null || { cat broker.log; fail "the broker does not start"; }
@@ -28,7 +28,7 @@ at="--broker tcp://127.0.0.1:$port --broker-key broker.key.pub"
 "$gradmill" worker --key house.key $at --dir house --threads 1 >house.log 2>&1 &
 running="$running $!"
 # shellcheck disable=SC2086
-expect 0 '' submit job.json --wait --json --key me.key $at
+expect 0 '' submit job.json --workers any --wait --json --key me.key $at
 job=$(json job said.txt)
 # shellcheck disable=SC2086
 expect 0 "$whole" fetch "$job" --out fetched --json --key me.key $at

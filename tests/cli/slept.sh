@@ -23,7 +23,7 @@ at="--broker tcp://127.0.0.1:$port --broker-key keys/broker.key.pub"
 running=$!
 trap 'kill -KILL $running 2>/dev/null; rm -rf "$folder"' EXIT
 until grep -q 'no answer\|refused' house.log; do :; done
-"$gradmill" broker --key keys/broker.key --house keys/house.key.pub --listen "tcp://127.0.0.1:$port" \
+"$gradmill" broker --open --key keys/broker.key --house keys/house.key.pub --listen "tcp://127.0.0.1:$port" \
     --dir broker >broker.log 2>&1 &
 running="$running $!"
 broker=$!

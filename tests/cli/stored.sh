@@ -10,7 +10,7 @@ set -eu
 market_start() {
     : >broker.log
     "$gradmill" broker --key keys/broker.key --house keys/house.key.pub --listen tcp://127.0.0.1:0 \
-        --dir broker >broker.log 2>&1 &
+        --dir broker "$@" >broker.log 2>&1 &
     running=$!
     until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\)$/\1/p' broker.log | head -n 1) && [ "$port" ]; do
         kill -0 $running 2>/dev/null || { cat broker.log; fail "the stored broker does not start"; }
@@ -40,7 +40,14 @@ sample_open() {
     expect 0 . verify receipts
     expect 0 . price report
     expect 0 . bench --show report
-    market_start
+    if [ -f invitation.txt ] || [ -f access.txt ]; then
+        market_start
+    else
+        # A broker that was open by default waits for its operator's choice.
+        expect 2 'once with --open .* with --closed' broker --key keys/broker.key --house keys/house.key.pub \
+            --listen tcp://127.0.0.1:0 --dir broker
+        market_start --open
+    fi
     job=$(cat job.txt)
     # shellcheck disable=SC2086
     "$gradmill" status "$job" --wait --key keys/me.key $at >/dev/null 2>&1 || true

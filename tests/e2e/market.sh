@@ -77,6 +77,7 @@ market_close() {
         [ -f "$file" ] && kill -KILL "$(cat "$file")" 2>/dev/null
     done
     wait
+    [ ! -f "$dir/broker.key.pub" ] || rm -f "$(consent_folder)/$(key_hex broker)" 2>/dev/null
     [ -z "$mounted" ] || umount -l "$mounted"
     for host in $hosts; do
         ip netns delete "$host"
@@ -182,10 +183,18 @@ mode_check() {
     fail "no segment has run"
 }
 
+# The requester has agreed that any worker may read its data, as after `submit --workers any`.
+consent_folder() { echo "${XDG_CONFIG_HOME:-$HOME/.config}/gradmill/workers-any"; }
+consent_give() { mkdir -p "$(consent_folder)" && : >"$(consent_folder)/$(key_hex broker)"; }
+
+# The broker is open, until a story gives --closed; later starts then leave the choice to the store.
+broker_access=--open
 broker_start() {
+    case " $* " in *" --closed "*) broker_access= ;; esac
+    [ -z "$broker_access" ] || consent_give
     : >"$dir/broker.log"
     start broker broker --listen "$address" --dir "$dir/broker" --key "$dir/broker.key" --segments "$segments" \
-        --house "$dir/house.key.pub" --heartbeat 400ms --json $broker_options "$@"
+        --house "$dir/house.key.pub" --heartbeat 400ms --json $broker_access $broker_options "$@"
     until_true broker_ready
 }
 
@@ -288,6 +297,7 @@ stop_at_work() {
 ask() { # VERB [ARGUMENTS]: as the requester
     verb=$1
     shift
+    [ "$verb" != submit ] || [ -z "$broker_access" ] || consent_give
     $inside "$gradmill" "$verb" "$@" --broker "$address" --broker-key "$dir/broker.key.pub" \
         --key "$dir/requester.key"
 }

@@ -37,7 +37,7 @@ pair_start() {
     [ "$name" = one ] || listen=$second other=$first
     : >"$dir/$name.log"
     # shellcheck disable=SC2086 # options
-    start "$name" broker --listen "$listen" --others "$other" --segments "$segments" --key "$dir/broker.key" --house "$dir/house.key.pub" \
+    start "$name" broker --open --listen "$listen" --others "$other" --segments "$segments" --key "$dir/broker.key" --house "$dir/house.key.pub" \
         --heartbeat 400ms --price 1 --json --store "$postgres_both" --standby --dir "$dir/broker" \
         --log "$dir/$name-log" $broker_options "$@"
 }

@@ -17,7 +17,7 @@ damaged() { # TEXT [ADVICE]: by `check`, which names the backup unless another a
 
 refused() { # TEXT: the broker does not start, and names the way back
     code=0
-    timeout 60 "$gradmill" broker --key "$dir/broker.key" --house "$dir/house.key.pub" --price 1000000 \
+    timeout 60 "$gradmill" broker --open --key "$dir/broker.key" --house "$dir/house.key.pub" --price 1000000 \
         --listen tcp://127.0.0.1:0 --dir "$dir/broker" >"$dir/refused.out" 2>&1 || code=$?
     { [ "$code" -eq 3 ] && grep -q "$1" "$dir/refused.out" &&
         grep -q "gradmill broker restore $dir/saved $dir/broker" "$dir/refused.out"; } ||

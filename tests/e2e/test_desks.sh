@@ -45,7 +45,7 @@ desk_start() { # NAME PORT
         set -- --dir "$dir/broker" --log "$dir/$name-log"
     fi
     : >"$dir/$name.log"
-    start "$name" broker --listen "$listen" --segments "$segments" --key "$dir/broker.key" --house "$dir/house.key.pub" \
+    start "$name" broker --open --listen "$listen" --segments "$segments" --key "$dir/broker.key" --house "$dir/house.key.pub" \
         --house "$dir/second.key.pub" --heartbeat 400ms --price 1 --json --store "$postgres_url" --desks 2 --standby \
         --others "$addresses" "$@"
 }

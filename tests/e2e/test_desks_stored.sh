@@ -20,7 +20,7 @@ done
 address=tcp://127.0.0.1:$first,tcp://127.0.0.1:$port
 for at in "$first" "$port"; do
     : >"$dir/broker-$at.log"
-    start "broker-$at" broker --listen "tcp://127.0.0.1:$at" --key "$dir/broker.key" --house "$dir/house.key.pub" \
+    start "broker-$at" broker --open --listen "tcp://127.0.0.1:$at" --key "$dir/broker.key" --house "$dir/house.key.pub" \
         --price 1 --json --store "$postgres_url" --desks 2 --others "$address" --dir "$dir/state-$at"
     until_true grep -q '"event":"ready"' "$dir/broker-$at.log"
 done

@@ -20,7 +20,7 @@ port_next() {
 
 # No broker announces the first partition's address, so that a client cannot bypass the relay.
 partition_start() { # NAME ADDRESS
-    start "$1" broker --listen "$2" --others "$two" --key "$dir/broker.key" --price 1 --json \
+    start "$1" broker --open --listen "$2" --others "$two" --key "$dir/broker.key" --price 1 --json \
         --house "$dir/house.key.pub" --store "$postgres_url" --desks 2 --dir "$dir/broker" --log "$dir/$1-log"
     until_true grep -q '"event":"ready"' "$dir/$1.log"
 }

@@ -42,9 +42,9 @@ echo "$line" | expect 0 "$first" vision join - || exit 1
 expect 0 "$(key_hex requester)" speech join $line --key requester.key
 expect 0 . operator join "$line" --key broker.key
 
-for _ in 1 2 3; do as vision submit sweep.json >/dev/null 2>&1 || fail "vision could not submit"; done
+for _ in 1 2 3; do as vision submit sweep.json --workers any >/dev/null 2>&1 || fail "vision could not submit"; done
 single=$(as vision submit single.json --json | text_field job)
-other=$(cd / && as speech submit "$dir/sweep.json" --json | text_field job)
+other=$(cd / && as speech submit "$dir/sweep.json" --workers any --json | text_field job)
 
 # An option overrides the environment, which overrides the config file.
 expect 0 "$other" vision status --key requester.key

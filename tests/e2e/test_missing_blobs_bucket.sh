@@ -24,7 +24,7 @@ job_text text | grep -q 'paused: the broker is missing' || fail "not paused: $(j
 
 # Fill the bucket by starting a broker on the intact copy of the folder, since it uploads its blobs
 # at start-up.
-start saved broker --listen tcp://127.0.0.1:0 --dir "$dir/saved" --key "$dir/broker.key" \
+start saved broker --open --listen tcp://127.0.0.1:0 --dir "$dir/saved" --key "$dir/broker.key" \
     --house "$dir/house.key.pub" --blobs "$bucket_url" --json
 until_true grep -q '"event":"ready"' "$dir/saved.log"
 finish KILL saved

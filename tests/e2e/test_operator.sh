@@ -34,7 +34,7 @@ finish TERM broker
 echo 0123456789abcdef >"$dir/token"
 if ! command -v curl >/dev/null || ! /sbin/ldconfig -p | grep -q libmicrohttpd; then exit 0; fi
 echo short >"$dir/short"
-"$gradmill" broker --key "$dir/broker.key" --dir "$dir/other" --listen tcp://127.0.0.1:0 --house "$dir/house.key.pub" \
+"$gradmill" broker --open --key "$dir/broker.key" --dir "$dir/other" --listen tcp://127.0.0.1:0 --house "$dir/house.key.pub" \
     --http 192.0.2.1:0 --http-token "$dir/short" 2>&1 | grep -q 'at least 16 characters' || fail "a short token guards a public page"
 broker_start --http 127.0.0.1:0 --http-token "$dir/token" --public-log
 until_true grep -q 'warn.*new terms.*0 credits per TFLOPS-hour' "$dir/broker.log"

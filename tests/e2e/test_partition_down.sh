@@ -15,7 +15,7 @@ while port_taken $port; do port=$((port + 1)); done
 first=$address second=tcp://127.0.0.1:$port
 
 desk_start() { # NAME ADDRESS
-    start "$1" broker --listen "$2" --key "$dir/broker.key" --house "$dir/house.key.pub" --json --dir "$dir/broker" \
+    start "$1" broker --open --listen "$2" --key "$dir/broker.key" --house "$dir/house.key.pub" --json --dir "$dir/broker" \
         --store "$postgres_url" --desks 2 --standby --others "$first,$second"
     until_true grep -q '"event":"ready"' "$dir/$1.log"
 }
@@ -26,7 +26,7 @@ operate invite --role buyer 2>/dev/null | grep -q "$first,$second" || fail "an i
 "$gradmill" join "broker $(key_hex broker) at $first" >/dev/null || fail "the buyer cannot join"
 job_write job 10 1 0
 for name in a b; do
-    "$gradmill" submit "$dir/job.json" --set name=$name >/dev/null 2>&1 || fail "$name was not submitted"
+    "$gradmill" submit "$dir/job.json" --workers any --set name=$name >/dev/null 2>&1 || fail "$name was not submitted"
 done
 [ "$("$gradmill" status --json | wc -l)" -eq 2 ] || fail "not both jobs are listed"
 

@@ -57,7 +57,7 @@ theirs=$("$python" "$sources/tests/e2e/readme.py" keeper "$question" "$published
 [ "$ours" = "$theirs" ] || fail "we answer \"$ours\", and transformers \"$theirs\""
 passed "transformers answers the same: $ours"
 
-start broker broker --listen "$address" --key broker.key --house house.key.pub --dir broker --json
+start broker broker --open --listen "$address" --key broker.key --house house.key.pub --dir broker --json
 until_true broker_ready
 start house worker --broker "$address" --broker-key broker.key.pub --key house.key --dir house
 job=$(ask submit job.json --wait --json | text_field job)

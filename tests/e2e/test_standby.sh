@@ -36,7 +36,7 @@ standby_start() { # NAME ADDRESS
         set -- --dir "$dir/broker" --log "$dir/$1-log"
     fi
     : >"$dir/$name.log"
-    start "$name" broker --listen "$listen" --segments "$segments" --key "$dir/broker.key" --house "$dir/house.key.pub" \
+    start "$name" broker --open --listen "$listen" --segments "$segments" --key "$dir/broker.key" --house "$dir/house.key.pub" \
         --heartbeat 400ms --price 1 --json --store "$postgres_url" --standby "$@"
 }
 

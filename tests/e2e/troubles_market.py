@@ -93,7 +93,9 @@ class Market(contextlib.ExitStack):
         super().__init__()
         self.program, self.dir, self.host, self.port = program, folder, host, port
         self.processes, self.links = {}, {}
-        folder.mkdir()
+        agreed = folder / "gradmill" / "workers-any"  # as after `submit --workers any`
+        agreed.mkdir(parents=True)
+        (agreed / (folder.parent / "broker.key.pub").read_text().split()[-1]).touch()
         self.env = {
             **os.environ,
             "XDG_CONFIG_HOME": str(folder),
@@ -121,7 +123,7 @@ class Market(contextlib.ExitStack):
 
     def broker(self, name, host, *options, **env):
         return self.start(
-            name, "broker", "--key", "../broker.key", "--house", "../house.key.pub",
+            name, "broker", "--open", "--key", "../broker.key", "--house", "../house.key.pub",
             "--listen", f"tcp://{host}:{self.port}", "--dir", "broker", "--segments", "always",
             "--heartbeat", "2s", "--json", *options, **env,
         )

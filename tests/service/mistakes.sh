@@ -126,7 +126,7 @@ earlier=$address
 port=$((port + 2))
 while port_taken "$port"; do port=$((port + 2)); done
 key_make second
-start second broker --listen "tcp://127.0.0.1:$port" --dir second-state --key second.key --house house.key.pub --price 1 --json
+start second broker --open --listen "tcp://127.0.0.1:$port" --dir second-state --key second.key --house house.key.pub --price 1 --json
 until_true grep -q '"event":"ready"' second.log
 lend "broker $(key_hex second) at tcp://127.0.0.1:$port" --no-idle
 said "leaves its earlier broker.*$earlier"

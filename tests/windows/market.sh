@@ -29,6 +29,12 @@ guest_judged() { has_tokens guest verdict 2; }
 
 segments_run() { grep -c ': ran [0-9]* step' "$dir/guest.log"; }
 
+# The Windows program has a config folder of its own, which lacks the agreement of market.sh.
+job_submit() {
+    job=$(ask submit "$dir/$1.json" --workers any --json | text_field job)
+    [ -n "$job" ] || fail "no job was submitted"
+}
+
 guest_start() { on_windows worker_start guest --device cpu; }
 
 if [ "${3:-}" = segments ]; then

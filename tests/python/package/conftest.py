@@ -118,18 +118,21 @@ def free_ports():
 
 @pytest.fixture(scope="session")
 def market(tmp_path_factory):
-    """Starts a broker that charges for work, and trusts workers with the key `house`."""
+    """Starts an open broker that charges for work, and trusts workers with the key `house`."""
     home = tmp_path_factory.mktemp("market")
     program = os.environ["GM_PROGRAM"]
     for name in ("broker", "house"):
         subprocess.run([program, "key", "new", home / name], check=True, capture_output=True)
     address = f"tcp://127.0.0.1:{free_ports()}"
     with started(
-        *(program, "broker", "--listen", address, "--dir", home / "state", "--json"),
+        *(program, "broker", "--open", "--listen", address, "--dir", home / "state", "--json"),
         *("--key", home / "broker", "--house", home / "house.pub", "--price", "1"),
     ) as broker:
         assert any('"ready"' in line for line in broker.stdout)
         key = next(w for w in (home / "broker.pub").read_text().split() if len(w) == 64)
+        agreed = pathlib.Path(os.environ["XDG_CONFIG_HOME"], "gradmill", "workers-any")
+        agreed.mkdir(parents=True, exist_ok=True)
+        (agreed / key).touch()  # as after workers="any"
         operator = ("--broker", address, "--broker-key", key, "--key", home / "broker")
         yield types.SimpleNamespace(
             line=f"broker {key} at {address}",

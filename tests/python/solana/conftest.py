@@ -96,7 +96,7 @@ def broker(tmp_path_factory):
     for number in 1, 2, 3, 4:
         day = Day(home, number)
         with day.started(
-            f"broker --key broker.key --house house.key.pub --dir state --listen {day.address} "
+            f"broker --open --key broker.key --house house.key.pub --dir state --listen {day.address} "
             f"--replay-first 0 --segments never --price 1000000000 --pays-on solana:{MINT.pubkey()}:6"
         ):
             day.run("credit buyer.key.pub 100000 --key broker.key")
@@ -115,7 +115,7 @@ def broker(tmp_path_factory):
                     < 2
                 ):
                     day.run(
-                        f"submit job.json --set train.seed={next(seeds)} --budget 1000 --wait --key buyer.key"
+                        f"submit job.json --workers any --set train.seed={next(seeds)} --budget 1000 --wait --key buyer.key"
                     )
             day.run(f"payout {wallet} --chain solana --key worker.key")
             assert "never both" in day.run("settle --out settlement --key broker.key")
