@@ -6,6 +6,7 @@ import hashlib
 import hmac
 
 from starlette.datastructures import Headers
+from starlette.responses import PlainTextResponse
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from ._errors import ApiError
@@ -40,6 +41,8 @@ class Guard:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
             return await self._app(scope, receive, send)
+        if scope["path"] == "/healthz" and scope.get("method") in ("GET", "HEAD"):
+            return await PlainTextResponse("ok\n")(scope, receive, send)
         headers = Headers(scope=scope)
         is_upload = scope["path"] == "/v1/files"
         limit = self._options.max_upload_bytes if is_upload else _JSON_MAX_BYTES

@@ -1,4 +1,5 @@
 import concurrent.futures
+import contextlib
 import http.client
 import http.server
 import json
@@ -161,6 +162,18 @@ def test_a_request_cannot_name_a_path(server, base):
         server.create(
             hyperparameters={"lora": False}, extra_body={"gradmill": {"precision": "int8"}}
         )
+
+
+def test_only_the_health_check_needs_no_key(server):
+    def status(method, path):
+        with contextlib.closing(connect(server)) as connection:
+            connection.request(method, path)
+            return connection.getresponse().status
+
+    assert (status("GET", "/healthz"), status("HEAD", "/healthz?probe")) == (200, 200)
+    assert status("POST", "/healthz") == 401
+    for path in ("/", "/v1/files", "/v1/healthz", "/healthz/", "/healthz/../v1/files", "/docs"):
+        assert status("GET", path) == 401, path
 
 
 def test_other_users_of_the_machine_get_nothing(tmp_path):
