@@ -159,6 +159,10 @@ gradmill_status gradmill_generate(gradmill_context *context, const char *model,
    same events as gradmill_train. */
 gradmill_status gradmill_verify(gradmill_context *context, const char *path,
                                 gradmill_options options);
+/* Finds the private folder beside a result's `folder`, which has its rows and rollouts. The
+   result's "path" is null if there is none. */
+gradmill_status gradmill_private_folder(gradmill_context *context, const char *folder,
+                                        gradmill_options options);
 
 /* ---- generation: one call at a time for each model ---- */
 

@@ -1,4 +1,4 @@
-"""Writes the job file and data files into a run's folder without harming the user's own files."""
+"""Writes a run's job file and rows into its two folders without harming the user's own files."""
 
 from __future__ import annotations
 
@@ -7,10 +7,13 @@ import filecmp
 import itertools
 import json
 import os
+import shutil
 import uuid
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import IO, Any
+
+from ._library import call, options, text
 
 _NAMES = ("job.json", "data.jsonl", "validation.jsonl")
 # This file records the size and mtime of each file that we wrote. No other file is ever replaced.
@@ -21,10 +24,20 @@ _RUN_RECORDS = (
 )
 
 
+def _private_call(folder: Path, **action: object) -> Path:
+    found = call("private_folder", text(folder), options(action))["path_hex"]
+    return Path(os.fsdecode(bytes.fromhex(found or "")))
+
+
+def find(folder: Path, name: str) -> Path:
+    """The path of a file in a run's folder, or in its private folder if only that has it."""
+    return _private_call(folder, file=name)
+
+
 def _numbered_paths(folder: Path, name: str) -> Iterator[Path]:
-    yield folder / name
+    yield find(folder, name)
     for number in itertools.count(2):
-        yield folder / name.replace(".", f"-{number}.", 1)
+        yield find(folder, name.replace(".", f"-{number}.", 1))
 
 
 def _existing_numbered_paths(folder: Path, name: str) -> list[Path]:
@@ -43,7 +56,7 @@ def latest_job(folder: Path) -> Path:
 
 def begun_job(folder: Path) -> dict[str, Any] | None:
     """Returns the recorded job of the run that has begun in the folder, or None without a run."""
-    if not any((folder / name).is_file() for name in _RUN_RECORDS):
+    if not any(find(folder, name).is_file() for name in _RUN_RECORDS):
         return None
     for path in (folder / "state/run.json", folder / "submitted-job.json", latest_job(folder)):
         with contextlib.suppress(OSError, TypeError, ValueError):
@@ -53,11 +66,15 @@ def begun_job(folder: Path) -> dict[str, Any] | None:
 
 
 class Files:
-    """The files that one call writes into the run's folder. End with `keep` or `discard`."""
+    """The files that one call writes for a run. End with `keep` or `discard`.
 
-    def __init__(self, folder: Path) -> None:
+    Rows go to the run's private folder, unless `folder` is itself temporary.
+    """
+
+    def __init__(self, folder: Path, temporary: bool = False) -> None:
         self.used: list[Path] = []
         self._folder = folder
+        self._temporary = temporary
         self._created: list[Path] = []
         self._aside: dict[Path, Path] = {}
 
@@ -66,6 +83,10 @@ class Files:
             return dict(json.loads((self._folder / _LIST).read_bytes()))
         except (OSError, TypeError, ValueError):
             return {}
+
+    def _destination(self, name: str) -> Path:
+        is_private = name.endswith(".jsonl") and not self._temporary
+        return _private_call(self._folder, make=True) if is_private else self._folder
 
     def others(self) -> list[Path]:
         """Returns the files that have our names but belong to earlier runs or to the user."""
@@ -78,10 +99,14 @@ class Files:
         for path in self.others():
             if path.resolve() in read:
                 self.used.append(path)
-            elif listed.get(path.name) == _size_and_mtime(path):
+            elif listed.get(path.name) != _size_and_mtime(path):
+                continue
+            elif path.parent == self._folder:
                 # The library removes state/ when a run finishes, so a crash here leaves no litter.
                 (self._folder / "state").mkdir(exist_ok=True)
                 self._aside[path] = path.replace(self._folder / "state" / f"old-{path.name}")
+            else:
+                self._aside[path] = path.replace(path.with_name(f"old-{path.name}"))
 
     @contextlib.contextmanager
     def new(self, name: str) -> Iterator[IO[bytes]]:
@@ -90,14 +115,18 @@ class Files:
         An existing file is never replaced, since a stopped run may need it. An identical one is
         reused, and otherwise the new one gets a numbered name.
         """
-        partial = self._folder / f".{name}.{uuid.uuid4().hex}"
+        # A run of an earlier release has its rows in its own folder, and may have no other.
+        is_here = name in self._listed() and (self._folder / name).exists()
+        scratch = self._folder if is_here else self._destination(name)
+        partial = scratch / f".{name}.{uuid.uuid4().hex}"
         try:
             with partial.open("xb") as file:
                 yield file
             for path in _numbered_paths(self._folder, name):
                 if not os.path.lexists(path):
+                    path = self._destination(name) / path.name
                     self._created.append(path)
-                    partial.rename(path)
+                    shutil.move(partial, path)
                     break
                 if filecmp.cmp(partial, path, shallow=False):
                     break
@@ -121,6 +150,10 @@ class Files:
         with contextlib.suppress(OSError):
             if stamps:
                 (self._folder / _LIST).write_text(json.dumps(self._listed() | stamps))
+            for path, aside in self._aside.items():
+                if path.parent != self._folder:
+                    aside.unlink()
+        _private_call(self._folder, tidy=True)
 
     def discard(self) -> None:
         """Deletes the new files and restores those that were set aside."""
@@ -128,3 +161,4 @@ class Files:
             path.unlink(missing_ok=True)
         for path, aside in self._aside.items():
             aside.replace(path)
+        _private_call(self._folder, tidy=True)

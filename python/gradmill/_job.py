@@ -95,6 +95,8 @@ def _path_made_absolute(field: str, value: Any, folder: Path) -> Any:
     path = folder / os.path.expanduser(value)
     if field == "model.base" and not (path.is_dir() or value.startswith((".", "/", "~"))):
         return value  # This is a model's name on the Hub, not a path.
+    if path.name == value and not path.exists():
+        path = _folder.find(folder, value)
     if field in _GLOBS:
         path = (
             _glob_escaped(path)
@@ -323,11 +325,11 @@ class JobFile:
         repeats = _field_get(self._job, "objective.record") is not None  # That has a version too.
         if "version" not in self._job and self._default_version is not None and not repeats:
             self._job = {"version": self._default_version, **self._job}
+        self.files = _folder.Files(folder)
         self._files_write(folder, overwrite, continues)
 
     def _files_write(self, folder: Path, overwrite: bool = False, continues: bool = False) -> None:
         folder.mkdir(parents=True, exist_ok=True)
-        self.files = _folder.Files(folder)
         if self._source is not None and self._source.resolve().parent == folder.resolve():
             self.path = self._source
             return
@@ -383,5 +385,6 @@ class JobFile:
     def call_once(self, function: str, *handle: object, **more: object) -> Record:
         """Writes the job to a temporary folder, for a call that has no output folder."""
         with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
+            self.files = _folder.Files(Path(folder), temporary=True)
             self._files_write(Path(folder))
             return self.call(function, *handle, **more)

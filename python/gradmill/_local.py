@@ -160,7 +160,8 @@ def _has_tools(job: StrPath | None, tools: Sequence[_tools.Tool] | None) -> bool
 
 
 def _has_state(folder: Path) -> bool:
-    return (folder / "state/checkpoint.cbor").is_file() or (folder / "pool/state.db").is_file()
+    pool = _folder.find(folder, "pool/state.db")
+    return (folder / "state/checkpoint.cbor").is_file() or pool.is_file()
 
 
 def _stopped_run_read(folder: Path) -> Record:

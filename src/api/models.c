@@ -1,6 +1,7 @@
 /* The library's functions for pulling and merging models, and generating with them. */
 #include "api/local_options.h"
 #include "inference/calls.h"
+#include "train/run/outdir.h"
 #include "weights/calls.h"
 
 gradmill_status gradmill_pull(gradmill_context *context, const char *model,
@@ -27,6 +28,19 @@ gradmill_status gradmill_merge(gradmill_context *context, const char *adapter,
                                gradmill_options options)
 {
     return gm_call_run(context, "merge", gm_merge_options, options, gm_merge_run, (void *)&adapter);
+}
+
+gradmill_status gradmill_private_folder(gradmill_context *context, const char *folder,
+                                        gradmill_options options)
+{
+    static const struct gm_option table[] = {
+        {"--file", "NAME", "find this file of the result", NULL},
+        {"--make", NULL, "make the private folder", NULL},
+        {"--tidy", NULL, "remove the private folder if it is empty", NULL},
+        {NULL, NULL, NULL, NULL},
+    };
+    return gm_call_run(context, "private_folder", table, options, gm_outdir_private_run,
+                       (void *)&folder);
 }
 
 const struct gm_option gm_model_open_options[] = {

@@ -11,6 +11,7 @@
 #include "data/files.h"
 #include "data/text/text_record_prompt.h"
 #include "eval/eval.h"
+#include "model/private_folder.h"
 #include "train/result/provenance_inputs.h"
 #include "trust/blake3/blake3.h"
 
@@ -183,9 +184,13 @@ static void files_search(struct search *search)
 {
     const struct gm_eval *eval = search->eval;
     struct gm_files files;
-    char path[GM_PATH_MAX];
-    for (enum gm_eval_place place = 0; place < GM_PLACE_COUNT; place++)
-        folder_training_files_search(search, gm_eval_candidate_path(eval, place, ".", path));
+    char path[GM_PATH_MAX], rows[GM_PATH_MAX];
+    for (enum gm_eval_place place = 0; place < GM_PLACE_COUNT; place++) {
+        const char *candidate = gm_eval_candidate_path(eval, place, ".", path);
+        folder_training_files_search(search, candidate);
+        if (gm_private_folder_find(candidate, rows))
+            folder_training_files_search(search, rows);
+    }
     if (gm_files_find(eval->pattern, &files, NULL) != GM_OK)
         return;
     char *folder = gm_path_folder(files.paths[0]);

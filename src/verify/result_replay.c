@@ -12,6 +12,7 @@
 #include "call/version.h"
 #include "model/adapter.h"
 #include "model/pretrained.h"
+#include "model/private_folder.h"
 #include "train/result/result_finish.h"
 #include "train/run/options.h"
 #include "train/run/states.h"
@@ -123,8 +124,12 @@ static enum gm_status run_replay(struct gm_result_check *check, const char *run,
                                  struct gm_error *err)
 {
     struct gm_replay replay = {.source = check->source, .record = &check->record};
-    if (!run_is_resumable(run))
+    char rollouts[GM_PATH_MAX];
+    if (!run_is_resumable(run)) {
+        if (gm_private_folder_find(run, rollouts))
+            gm_tree_remove(rollouts);
         gm_tree_remove(run);
+    }
     enum gm_status status = job_train(check, run, &replay, err);
     if (status == GM_OK)
         status = export_compare(check, run, err);

@@ -448,7 +448,8 @@ class Modes(Case):
     def test_grpo_replays_with_its_rewards_which_stay_unchecked(self):
         self.rewarded("model")
         self.run_("verify", "model", *REWARDED, *ALL, code=2, says="--input rewards=PATH")
-        outcome = self.replays("model", *REWARDED, "--input", "rewards=model/rollouts.jsonl")
+        rewards = "rewards=model.private/rollouts.jsonl"
+        outcome = self.replays("model", *REWARDED, "--input", rewards)
         self.assertEqual(outcome["unchecked"], ["rewards"])
         self.assertIn("rewards was not checked", outcome["established"])
 

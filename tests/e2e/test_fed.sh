@@ -20,7 +20,9 @@ grpo() { # FOLDER [OPTIONS]
     shift
     feed job "$out" --set objective.record=rollouts.jsonl "$@"
     same_params "$out"
-    cmp "$dir/$out/rollouts.jsonl" "$stored/rollouts.jsonl" || fail "$out has another record"
+    # The stored run "fed" goes on with the record in its own folder.
+    if [ "$out" = fed ]; then kept=$out; else kept=$out.private; fi
+    cmp "$dir/$kept/rollouts.jsonl" "$stored/rollouts.jsonl" || fail "$out has another record"
 }
 refused() { # TEXT ARGUMENTS
     text=$1

@@ -127,7 +127,7 @@ cp "$stored"/rollouts1/* grpo/
 ends 0 . ask submit grpo/job.json --set objective.record=rollouts.jsonl --out rewarded
 ends 0 . ask fetch rewarded --out rewarded
 grep -q '"root"' rewarded/provenance.json || fail "GRPO's result has no state"
-replays rewarded --data grpo/prompts.jsonl --input config=grpo/config.json --input rewards=rewarded/rollouts.jsonl
+replays rewarded --data grpo/prompts.jsonl --input config=grpo/config.json --input rewards=rewarded.private/rollouts.jsonl
 grep -q 'rewards was not checked' said.txt || fail "the rewards pass as checked"
 
 # --job also recognizes a job of an earlier release, which parsed GRPO's prompts differently.
@@ -136,7 +136,7 @@ tar --no-same-owner -xJf "$stored/stopped-rollouts1.txz" -C misread
 ends 0 . ask submit misread/job.json --set objective.record=whole.jsonl --out misread/out
 job=$(sed -n 's/^job //p' misread/out/submission.txt)
 ends 0 'as an earlier release read' away fetch "$job" --out misread/result --job misread/job.json
-replays misread/result --base misread/base --data misread/data.jsonl --input rewards=misread/out/rollouts.jsonl
+replays misread/result --base misread/base --data misread/data.jsonl --input rewards=misread/out.private/rollouts.jsonl
 
 # A stopped run and a submission that an earlier release stored must still give a complete
 # provenance.

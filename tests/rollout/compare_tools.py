@@ -220,7 +220,8 @@ def family_check(name, model, variables):
         optimizer={"name": "sgd", "lr": 1.0},
         out="ours",
     )
-    record = [json.loads(line) for line in (run.out / "rollouts.jsonl").open()]
+    private = run.out.with_suffix(".private")
+    record = [json.loads(line) for line in (private / "rollouts.jsonl").open()]
     assert {len(line["tool_spans"]) for line in record} == {0, 1, 2}
     assert {"stop", "tool_calls"} <= {line["finish_reason"] for line in record}
     trainer, theirs = trl_step(record, variables)

@@ -103,7 +103,8 @@ def update_compare(base, temperature, recipe=False):
         optimizer={"name": "sgd", "lr": 1.0},
         out=f"at-{temperature}-{recipe}",
     )
-    record = [json.loads(line) for line in (run.out / "rollouts.jsonl").open()]
+    private = run.out.with_suffix(".private")
+    record = [json.loads(line) for line in (private / "rollouts.jsonl").open()]
     theirs = trl_update(base, "start", record, temperature, recipe)
     ours = load_file(run.out / "adapter_model.safetensors")
     assert ours.keys() == theirs.keys()
@@ -146,7 +147,7 @@ def guide_check(_base):
     print(f"the validation reward went from {first:.2f} to {last:.2f}")
     assert last >= first + 0.5  # The measured reward rises from 0.69 to 1.50, out of at most 3.
     assert names["bought"].params == run.params
-    record = {"objective.record": "solver/rollouts.jsonl"}
+    record = {"objective.record": "solver.private/rollouts.jsonl"}
     assert gradmill.train("solver/job.json", set=record, out="again").params == run.params
 
 

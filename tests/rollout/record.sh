@@ -8,11 +8,11 @@ stored=$sources/tests/stored/rollouts1
 
 [ "$(params "$stored/job.json" counted --device "$device" --set objective.record=rollouts.jsonl)" = "$(cat "$stored/params")" ] ||
     fail "the stored record gives other weights"
-cmp counted/rollouts.jsonl "$stored/rollouts.jsonl" || fail "the record is written differently"
+cmp counted.private/rollouts.jsonl "$stored/rollouts.jsonl" || fail "the record is written differently"
 tar -xJf "$sources/tests/stored/tools1.txz"
 [ "$(params job.json episodes --device "$device")" = "$(cat params)" ] ||
     fail "the stored record with tools gives other weights"
-cmp episodes/rollouts.jsonl rollouts.jsonl || fail "the record with tools is written differently"
+cmp episodes.private/rollouts.jsonl rollouts.jsonl || fail "the record with tools is written differently"
 expect 4 'step 3: .*has no further steps; --resume' train "$stored/job.json" --out longer --set objective.record=rollouts.jsonl --set train.steps=3
 expect 2 'GRPO needs rewards' train "$stored/job.json" --out unrewarded
 expect 3 'gets its rewards while it runs' grad "$stored/job.json" --out gradients.safetensors

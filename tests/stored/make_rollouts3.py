@@ -19,5 +19,5 @@ def length(completion_ids):
 
 with tempfile.TemporaryDirectory() as folder:
     run = gradmill.train(SAMPLE / "job.json", reward=length, out=f"{folder}/run")
-    shutil.copy(run.out / "rollouts.jsonl", SAMPLE)
+    shutil.copy(run.out.with_suffix(".private") / "rollouts.jsonl", SAMPLE)
     (SAMPLE / "params").write_text(run.params + "\n")

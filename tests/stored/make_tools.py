@@ -46,7 +46,7 @@ with tempfile.TemporaryDirectory() as folder:
         "job.json", reward=lambda completions: map(len, completions), tools=[echo], out="first"
     )
     pathlib.Path("params").write_text(run.params)
-    pathlib.Path("first/rollouts.jsonl").rename("rollouts.jsonl")
+    pathlib.Path("first.private/rollouts.jsonl").rename("rollouts.jsonl")
     objective["record"] = "rollouts.jsonl"
     pathlib.Path("job.json").write_text(json.dumps(job))
     with tarfile.open(HERE / "tools1.txz", "w:xz") as archive:

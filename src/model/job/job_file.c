@@ -14,6 +14,7 @@
 #include "model/job/job_base.h"
 #include "model/job/job_profile.h"
 #include "model/job/job_sections.h"
+#include "model/private_folder.h"
 #include "model/weights.h"
 
 enum {
@@ -228,7 +229,8 @@ void gm_job_free(struct gm_job *job)
 
 char *gm_job_path(const struct gm_job *job, const char *path)
 {
-    return gm_path_is_absolute(path) ? gm_mem_copy_text(path) : gm_path_join(job->folder, path);
+    return gm_path_is_absolute(path) ? gm_mem_copy_text(path)
+                                     : gm_private_file_path(job->folder, path);
 }
 
 char *gm_job_start_path(const struct gm_job *job)

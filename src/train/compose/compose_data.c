@@ -8,6 +8,7 @@
 #include "data/held_out.h"
 #include "data/packing.h"
 #include "model/families/exported.h"
+#include "model/private_folder.h"
 #include "text/model_files.h"
 #include "train/compose/compose_batches.h"
 #include "train/compose/compose_documents.h"
@@ -17,18 +18,28 @@
 #include "train/result/result_prompting.h"
 
 /* The job's folder is escaped, so that its characters are never taken as wildcards. */
+static void folder_append(struct gm_buf *list, const struct gm_job *job, const char *name)
+{
+    char room[GM_PATH_MAX];
+    char *folder = gm_pattern_escape(gm_private_file_locate(job->folder, name, room));
+    if (folder == NULL)
+        list->status = GM_NO_MEMORY;
+    else
+        gm_buf_append(list, folder, strlen(folder));
+    gm_buf_append(list, "/", 1);
+    gm_mem_free(folder);
+}
+
 char *gm_compose_files_pattern(const struct gm_job *job, const char *field)
 {
     const json_t *given = json_object_get(json_object_get(job->doc->root, "data"), field);
-    char *folder = gm_pattern_escape(job->folder);
     struct gm_buf list;
     gm_buf_init(&list, SIZE_MAX);
-    for (size_t i = 0; folder != NULL && (i == 0 || i < json_array_size(given)); i++) {
+    for (size_t i = 0; i == 0 || i < json_array_size(given); i++) {
         const char *at = json_string_value(json_is_array(given) ? json_array_get(given, i) : given);
-        const bool relative = !gm_path_is_absolute(at);
         gm_buf_append(&list, "\n", i > 0);
-        gm_buf_append(&list, folder, relative ? strlen(folder) : 0);
-        gm_buf_append(&list, "/", relative);
+        if (!gm_path_is_absolute(at))
+            folder_append(&list, job, at);
         for (; *at != '\0'; at++) {
             const bool escaped = at[0] == '\\' && at[1] != '\0';
             gm_buf_append(&list, "\\", escaped || at[0] == '\n');
@@ -37,10 +48,8 @@ char *gm_compose_files_pattern(const struct gm_job *job, const char *field)
         }
     }
     gm_buf_append(&list, "", 1);
-    char *pattern =
-        folder != NULL && list.status == GM_OK ? gm_mem_copy_text((const char *)list.data) : NULL;
+    char *pattern = list.status == GM_OK ? gm_mem_copy_text((const char *)list.data) : NULL;
     gm_buf_fini(&list);
-    gm_mem_free(folder);
     return pattern;
 }
 

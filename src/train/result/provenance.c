@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/json/json_decode.h"
 #include "base/mem.h"
+#include "model/private_folder.h"
 #include "train/result/provenance_files.h"
 #include "train/result/provenance_inputs.h"
 
@@ -224,7 +225,7 @@ static json_t *byproducts_json(const struct gm_run_facts *run)
 
 static enum gm_status rewards_add(json_t *inputs, const char *folder, struct gm_error *err)
 {
-    char *path = gm_path_join(folder, gm_rewards_file);
+    char *path = gm_private_file_path(folder, gm_rewards_file);
     const enum gm_status status =
         path != NULL
             ? gm_input_add(inputs, "rewards", path, (struct gm_file_digest){.sha256 = false}, err)

@@ -37,7 +37,7 @@ static const char *const inert_patterns[] = {
     "*.csv", "*.log", "events.out.tfevents.*", "*.sig", "*.cbor", "provenance.json",
     "checkpoint.json", "job.json", "job.html", "run.json", "states.json", "submission.ended",
     "submitted-inputs.json", "submitted-job.json", ".gitattributes", ".gitignore", ".DS_Store",
-    "Thumbs.db", NULL};
+    "Thumbs.db", ".gradmill-id", ".gradmill-written.json", NULL};
 static const char *const installed_patterns[] = {"*requirements*", "CMakeLists.txt", NULL};
 /* clang-format on */
 

@@ -5,10 +5,13 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/scratch.h"
+#include "base/text.h"
 #include "model/adapter.h"
 #include "model/families/exported.h"
+#include "model/private_folder.h"
 #include "train/result/model_card.h"
 #include "train/run/loss_log.h"
+#include "train/run/value.h"
 
 static enum gm_status paths_make(struct gm_outdir *dir, const char *path, struct gm_error *err)
 {
@@ -162,4 +165,33 @@ void gm_outdir_clean(const struct gm_outdir *dir)
 {
     if (dir->state != NULL)
         gm_tree_remove(dir->state);
+}
+
+/* A path need not be UTF-8, so its exact bytes are given too. */
+static json_t *path_json(const char *path)
+{
+    char hex[(2 * GM_PATH_MAX) + 1];
+    if (path == NULL)
+        return json_pack("{s:n, s:n}", "path", "path_hex");
+    gm_hex_encode(hex, (const uint8_t *)path, strnlen(path, GM_PATH_MAX));
+    return json_pack("{s:o, s:s}", "path", gm_value_text(path), "path_hex", hex);
+}
+
+enum gm_status gm_outdir_private_run(struct gm_call *call, void *ctx, struct gm_error *err)
+{
+    const char *folder = *(const char **)ctx, *name = gm_args_value(&call->args, "--file");
+    char private[GM_PATH_MAX];
+    if (folder == NULL || folder[0] == '\0')
+        return gm_error_set(err, GM_USAGE, "the result's folder is missing");
+    if (gm_args_has(&call->args, "--make"))
+        GM_TRY(gm_private_folder_make(folder, private, err));
+    if (gm_args_has(&call->args, "--tidy"))
+        gm_private_folder_tidy(folder);
+    if (name == NULL)
+        return gm_call_result(
+            call, path_json(gm_private_folder_find(folder, private) ? private : NULL), err);
+    char *file = gm_private_file_path(folder, name);
+    json_t *result = file != NULL ? path_json(file) : NULL;
+    gm_mem_free(file);
+    return gm_call_result(call, result, err);
 }

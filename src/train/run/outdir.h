@@ -45,4 +45,8 @@ void gm_outdir_fini(struct gm_outdir *dir);
 /* Removes state/ and blobs that nobody needs once the model is written. */
 void gm_outdir_clean(const struct gm_outdir *dir);
 
+/* Implements gradmill_private_folder. `ctx` points to the path of the result's folder. */
+enum gm_status gm_outdir_private_run(struct gm_call *call, void *ctx,
+                                     struct gm_error *err) GM_MUST_USE;
+
 #endif

@@ -5,8 +5,10 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "job/diloco.h"
 #include "model/pretrained.h"
+#include "model/private_folder.h"
 #include "train/result/result_files.h"
 #include "train/result/result_job.h"
 #include "train/run/finished.h"
@@ -251,9 +253,18 @@ enum gm_status gm_resume_result_discard(const struct gm_outdir *dir, const struc
                 : gm_outdir_result_check(dir, GM_OUTDIR_RESUME, err);
 }
 
+bool gm_train_ssh_pool_find(const char *out, char pool[static GM_PATH_MAX])
+{
+    char room[GM_PATH_MAX];
+    pool[0] = '\0';
+    gm_text_append(pool, GM_PATH_MAX, "%s/pool",
+                   gm_private_file_locate(out, "pool/" GM_PRIVATE_POOL_MARK, room));
+    return gm_pretrained_has(pool, GM_PRIVATE_POOL_MARK);
+}
+
 bool gm_train_ssh_run_exists(const char *out)
 {
-    return gm_pretrained_has(out, "pool/" GM_PRIVATE_POOL_MARK);
+    return gm_train_ssh_pool_find(out, (char[GM_PATH_MAX]){0});
 }
 
 enum gm_status gm_train_no_ssh_run_check(const char *out, struct gm_error *err)

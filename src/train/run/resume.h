@@ -3,6 +3,7 @@
 #ifndef GM_TRAIN_RUN_RESUME_H
 #define GM_TRAIN_RUN_RESUME_H
 
+#include "base/os/path.h"
 #include "call/context.h"
 #include "train/local/saver.h"
 #include "train/run/outdir.h"
@@ -13,6 +14,8 @@
 
 /* Returns whether the output folder has an unfinished run that was started with --ssh. */
 bool gm_train_ssh_run_exists(const char *out);
+/* Does the same, and also gives the folder of that run's pool. */
+bool gm_train_ssh_pool_find(const char *out, char pool[static GM_PATH_MAX]);
 /* Returns GM_EXISTS if the output folder has an unfinished run that was started with --ssh. */
 enum gm_status gm_train_no_ssh_run_check(const char *out, struct gm_error *err) GM_MUST_USE;
 

@@ -7,8 +7,10 @@
 #include "base/text.h"
 #include "inference/answer_json.h"
 #include "model/pretrained.h"
+#include "model/private_folder.h"
 #include "train/local/local_rollouts.h"
 #include "train/result/model_card.h"
+#include "train/result/provenance.h"
 #include "train/run/loss_log.h"
 #include "train/run/reward_call.h"
 #include "train/run/value.h"
@@ -23,7 +25,7 @@ struct tool_batch {
     json_t *lines;
 };
 
-static const char record_name[] = "rollouts.jsonl", line_begins[] = "{\"step\":";
+static const char line_begins[] = "{\"step\":";
 
 static bool run_keeps_record(const struct gm_reward_source *source)
 {
@@ -72,6 +74,15 @@ static enum gm_status own_record_check(const struct gm_reward_source *source, st
     return status;
 }
 
+static enum gm_status new_record_place(struct gm_reward_source *source, struct gm_error *err)
+{
+    char folder[GM_PATH_MAX];
+    GM_TRY(gm_private_folder_make(source->folder, folder, err));
+    gm_mem_free(source->paths[OWN]);
+    source->paths[OWN] = gm_path_join(folder, gm_rewards_file);
+    return source->paths[OWN] != NULL ? GM_OK : gm_error_no_memory(err);
+}
+
 enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_call *call,
                                      const struct gm_composed *composed, const char *folder,
                                      struct gm_error *err)
@@ -81,7 +92,7 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
         .call = call,
         .composed = composed,
         .folder = folder,
-        .paths = {gm_path_join(folder, record_name),
+        .paths = {gm_private_file_path(folder, gm_rewards_file),
                   record != NULL ? gm_job_path(composed->job, record) : NULL}};
     if (source->paths[OWN] == NULL || (record != NULL && source->paths[GIVEN] == NULL))
         return gm_error_no_memory(err);
@@ -102,7 +113,7 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
         gm_reward_file_lacks(source->paths[GIVEN], "job_version") ||
         (run_keeps_record(source) && gm_reward_file_lacks(source->paths[OWN], "job_version"));
     if (gm_path_size_bytes(source->paths[OWN]) == 0)
-        return GM_OK;
+        return new_record_place(source, err);
     if (record != NULL && gm_path_is_same(source->paths[GIVEN], source->paths[OWN]))
         return gm_error_set(err, GM_USAGE, "%s is the job's record, so --out needs another folder",
                             source->paths[OWN]);
@@ -110,7 +121,7 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
     if (source->continues)
         return own_record_check(source, err);
     if (gm_args_has(&call->args, "--overwrite"))
-        return GM_OK;
+        return new_record_place(source, err);
     return gm_error_set(err, GM_EXISTS,
                         "%s: exists already; --resume continues it, and --overwrite replaces it",
                         source->paths[OWN]);
@@ -119,56 +130,28 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
 enum gm_status gm_reward_source_begin(struct gm_reward_source *source, struct gm_error *err)
 {
     GM_TRY(gm_json_lines_open(&source->own, source->paths[OWN], line_begins, err));
+    /* A record that this one replaces would hide it, if it lies in the result's own folder. */
+    char replaced[GM_PATH_MAX] = "";
+    gm_text_append(replaced, sizeof replaced, "%s/%s", source->folder, gm_rewards_file);
+    if (!gm_path_is_same(replaced, source->paths[OWN]))
+        gm_path_discard(replaced);
     saved_best_set(&source->history, gm_reward_best_read(source->folder));
     return run_keeps_record(source) ? GM_OK : gm_json_lines_truncate(&source->own, err);
 }
 
 void gm_reward_source_close(struct gm_reward_source *source)
 {
+    const bool is_unused = source->own.file != NULL && gm_path_size_bytes(source->own.path) == 0;
     gm_json_lines_close(&source->own);
     gm_json_lines_close(&source->given);
+    if (is_unused)
+        gm_path_discard(source->paths[OWN]);
+    if (source->folder != NULL)
+        gm_private_folder_tidy(source->folder);
     gm_reward_history_fini(&source->history);
     gm_mem_free(source->paths[OWN]);
     gm_mem_free(source->paths[GIVEN]);
     *source = (struct gm_reward_source){.call = NULL};
-}
-
-bool gm_reward_record_exists(const char *folder)
-{
-    char *path = gm_path_join(folder, record_name);
-    const bool exists = path != NULL && gm_path_size_bytes(path) > 0;
-    gm_mem_free(path);
-    return exists;
-}
-
-void gm_reward_record_remove(const char *folder)
-{
-    struct gm_json_lines lines = {.file = NULL};
-    json_t *first = NULL;
-    char *path = gm_path_join(folder, record_name);
-    if (path != NULL && gm_json_lines_open(&lines, path, NULL, NULL) == GM_OK &&
-        gm_json_lines_read(&lines, &first, NULL) == GM_OK &&
-        json_object_get(first, "step") != NULL && json_object_get(first, "finish_reason") != NULL)
-        gm_path_discard(path);
-    json_decref(first);
-    gm_json_lines_close(&lines);
-    gm_mem_free(path);
-}
-
-bool gm_reward_folder_is_uncorrected(const char *folder)
-{
-    char *path = folder != NULL ? gm_path_join(folder, record_name) : NULL;
-    const bool uncorrected = gm_reward_file_is_old_format(path);
-    gm_mem_free(path);
-    return uncorrected;
-}
-
-uint64_t gm_reward_folder_job_version(const char *folder)
-{
-    char *path = gm_path_join(folder, record_name);
-    const uint64_t version = gm_reward_file_job_version(path);
-    gm_mem_free(path);
-    return version;
 }
 
 /* Makes an answer's line for rollouts.jsonl. `episodes` is NULL for a job without tools. */
@@ -240,7 +223,7 @@ enum gm_status gm_reward_record_read(const char *folder, struct gm_reward_histor
                                      struct gm_error *err)
 {
     struct gm_json_lines lines = {.file = NULL};
-    char *path = gm_path_join(folder, record_name);
+    char *path = gm_private_file_path(folder, gm_rewards_file);
     enum gm_status status =
         path != NULL ? gm_json_lines_open(&lines, path, NULL, err) : gm_error_no_memory(err);
     if (status == GM_OK)

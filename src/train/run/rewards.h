@@ -1,5 +1,5 @@
-/* Supplies a GRPO run's rewards, and keeps its record: rollouts.jsonl, with a line for each
-   generated answer.
+/* Supplies a GRPO run's rewards, and keeps its record: rollouts.jsonl in the run's private
+   folder, with a line for each generated answer.
 
    A step's rewards come from that file if a stopped run got that far, else from the file that the
    job names as "record", else from the caller's reward function. The answers are always generated
@@ -40,8 +40,8 @@ struct gm_reward_source {
     bool omits_job_version;
 };
 
-/* Opens the source, and fails if the run could not get rewards or would destroy a record. Nothing
-   in `folder` changes yet. Call gm_reward_source_close in any case. */
+/* Opens the source, and fails if the run could not get rewards or would destroy a record. It only
+   makes the private folder. Call gm_reward_source_close in any case. */
 enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_call *call,
                                      const struct gm_composed *composed, const char *folder,
                                      struct gm_error *err) GM_MUST_USE;
@@ -51,7 +51,7 @@ enum gm_status gm_reward_source_begin(struct gm_reward_source *source,
                                       struct gm_error *err) GM_MUST_USE;
 void gm_reward_source_close(struct gm_reward_source *source); /* accepts a zeroed struct */
 
-/* Returns whether the folder has a rollouts.jsonl. An empty one, as a refused `submit` leaves it,
+/* Returns whether the folder has a rollouts.jsonl. An empty one, as a killed run leaves it,
    does not count. */
 bool gm_reward_record_exists(const char *folder);
 /* Returns whether the folder's rollouts.jsonl was written under the faulty prompt rules of earlier

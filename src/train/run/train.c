@@ -10,6 +10,7 @@
 #include "call/version.h"
 #include "job/diloco.h"
 #include "job/evaluation.h"
+#include "model/private_folder.h"
 #include "train/local/exported_precision.h"
 #include "train/local/local_job.h"
 #include "train/local/local_rollouts.h"
@@ -301,6 +302,9 @@ static enum gm_status folder_open(struct gm_training *train, struct gm_error *er
     const struct gm_outdir *dir = &train->dir;
     GM_TRY(gm_resume_folder_open(&train->call->args, train->part.out, train->continues, &train->dir,
                                  err));
+    struct gm_error why;
+    if (gm_args_has(train->args, "--resume") && gm_private_folder_check(dir->path, &why) != GM_OK)
+        gm_call_log(train->call, GM_LOG_WARN, "%s", why.text);
     train->replaces = gm_args_has(train->args, "--overwrite") &&
                       (gm_path_exists(dir->model) || gm_path_exists(dir->adapter) ||
                        gm_path_exists(dir->checkpoint) ||
@@ -436,6 +440,8 @@ static void train_fini(struct gm_training *train, bool done)
     gm_blob_store_close(train->store);
     if (train->finds_result ? !gm_path_exists(train->dir.checkpoint) : done)
         gm_outdir_clean(&train->dir);
+    if (train->replaces && done)
+        gm_private_folder_tidy(train->dir.path);
     gm_outdir_fini(&train->dir);
 }
 

@@ -39,8 +39,9 @@ def test_a_requeued_grpo_run_equals_an_unbroken_one(grpo):
     assert (calls, one, again.history) == (5, 1, [])
     for name in ("params", "step", "best_step", "reward_validation", "best_reward_validation"):
         assert whole.result[name] == run.result[name] == again.result[name]
-    for name in ("rollouts.jsonl", "best/adapter_model.safetensors"):
-        assert (whole.out / name).read_bytes() == (run.out / name).read_bytes()
+    for name in (".private/rollouts.jsonl", "/best/adapter_model.safetensors"):
+        expected = pathlib.Path(f"whole{name}").read_bytes()
+        assert pathlib.Path(f"broken{name}").read_bytes() == expected
 
 
 def test_a_merged_result_that_was_left_unfinished_is_written_again(job):

@@ -112,4 +112,4 @@ def test_failures_name_the_row_and_leave_no_file(run, chats):
         gradmill.evaluate(
             run, chats, out="lines.jsonl", cancel=cancel, on_event=lambda _: cancel.set()
         )
-    assert [path.name for path in pathlib.Path().iterdir()] == ["tuned"]
+    assert sorted(path.name for path in pathlib.Path().iterdir()) == ["tuned", "tuned.private"]

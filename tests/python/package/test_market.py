@@ -121,6 +121,7 @@ def test_a_second_feeder_stops_and_keeps_no_false_record(market, broker, base, c
     def slow(completion_ids, trainer_state):
         if trainer_state.global_step == 1:
             shutil.copytree("first", "copy")
+            shutil.copytree("first.private", "copy.private")
             with pytest.raises(gradmill.Error, match="still running"):
                 broker.submit(**job, reward=slow, out="copy", id="other")
             bought.append(broker.submit(**job, reward=lambda: [1, 2, 3, 4], out="copy"))
@@ -129,12 +130,12 @@ def test_a_second_feeder_stops_and_keeps_no_false_record(market, broker, base, c
     with working(market):
         with pytest.raises(gradmill.Error, match="another process has fed step 2"):
             broker.submit(**job, reward=slow, out="first")
-        assert len(pathlib.Path("first/rollouts.jsonl").read_text().splitlines()) == 4
+        assert len(pathlib.Path("first.private/rollouts.jsonl").read_text().splitlines()) == 4
         assert "lacks answers" not in caplog.text
         broker.submit(**job, reward=slow, out="first")
         assert "lacks answers" in caplog.text
     del job["budget"]
-    job["objective"] = {**objective, "record": os.path.abspath("copy/rollouts.jsonl")}
+    job["objective"] = {**objective, "record": os.path.abspath("copy.private/rollouts.jsonl")}
     assert (
         gradmill.train(**job, out="again").params == bought[0].fetch("fetched").params
     )

@@ -119,7 +119,7 @@ def test_an_override_may_be_none(job, setting):
 
 def test_overwrite_replaces_the_job_and_the_rows_that_it_wrote(job, chats, caplog):
     def files():
-        paths = [*run.out.glob("job*"), *run.out.glob("data*")]
+        paths = [*run.out.glob("job*"), *pathlib.Path("out.private").glob("*data*")]
         return {path.name: path.read_text() for path in paths}
 
     gradmill.train(**job, out="out")
@@ -130,7 +130,7 @@ def test_overwrite_replaces_the_job_and_the_rows_that_it_wrote(job, chats, caplo
     with pytest.raises(gradmill.InputError):
         gradmill.train(**{**job, "data": [{"neither": 1}]}, out="out", overwrite=True)
     assert files() == before
-    again = gradmill.train(**{**job, "data": "out/data.jsonl"}, out="out", overwrite=True)
+    again = gradmill.train(**{**job, "data": "out.private/data.jsonl"}, out="out", overwrite=True)
     assert again.params == run.params and sorted(files()) == sorted(before)
     assert "also has" not in caplog.text
     (run.out / "job.json").write_text("mine")

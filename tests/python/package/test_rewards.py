@@ -11,6 +11,7 @@ from xml.dom import minidom
 import gradmill
 import pytest
 
+RECORD = "out.private/rollouts.jsonl"
 ROWS = [{"question": f"{n}+1?", "answer": f"{n}+1=<<{n}+1>>\n#### {n + 1}"} for n in range(22)]
 
 
@@ -52,7 +53,7 @@ def test_held_out_rewards_choose_the_best_step_and_stop_the_run(held, caplog, cl
     run = gradmill.train(**held, early_stopping=2, save_every=2, out="out")
     assert (run.step, run.result["best_step"], run.result["stopped_early"]) == (6, 2, True)
     assert weights("out/best") == weights("out/checkpoint-2") != weights("out")
-    record = lines("out/rollouts.jsonl")
+    record = lines(RECORD)
     sums = [r["rewards"]["first"] / 2 + 3 * r["rewards"]["peak"] for r in record]
     assert [r["reward"] for r in record] == pytest.approx(sums)
     answers = [r for r in record if "validation" in r and r["step"] == 2]
@@ -72,7 +73,7 @@ def test_held_out_rewards_choose_the_best_step_and_stop_the_run(held, caplog, cl
     assert all(re.search("validation reward fell.*step 2 beat", t) for t in (card, caplog.text))
     replay = cli("train", "out/job.json", "--set", "objective.record=rollouts.jsonl", "--out", "b")
     assert (replay["params"], replay["best_step"]) == (run.params, 2)
-    assert lines("b/rollouts.jsonl") == record
+    assert lines("b.private/rollouts.jsonl") == record
 
 
 def test_a_run_can_stop_at_any_batch(held):
@@ -91,7 +92,7 @@ def test_a_run_can_stop_at_any_batch(held):
             gradmill.train(**held)
     assert gradmill.train(**held).params == whole.params
     assert weights("out/best") == weights("whole/best")
-    assert lines("out/rollouts.jsonl") == lines("whole/rollouts.jsonl")
+    assert lines(RECORD) == lines("whole.private/rollouts.jsonl")
     assert timeless("out/log.jsonl") == timeless("whole/log.jsonl")
 
 
@@ -100,7 +101,7 @@ def test_a_test_split_is_evaluated_or_named(grpo, caplog):
     plain = gradmill.train(**grpo | {"version": 1}, out="plain")
     assert "held-out split is not used" in caplog.text and "training reward fell" in caplog.text
     assert gradmill.train(**grpo, out="out").params == plain.params
-    assert {r["index"] for r in lines("out/rollouts.jsonl") if "validation" in r} == {0, 1, 2}
+    assert {r["index"] for r in lines(RECORD) if "validation" in r} == {0, 1, 2}
 
 
 def test_every_step_gets_all_columns_as_they_were_given(grpo):
@@ -116,7 +117,7 @@ def test_every_step_gets_all_columns_as_they_were_given(grpo):
     skipped = {"question": "x " * 99}
     gradmill.train(**grpo | {"data": [skipped, *rows], "reward": note, "batch": 2}, out="out")
     assert seen == dict(enumerate(values))
-    assert {r["index"] for r in lines("out/rollouts.jsonl")} == set(range(1, 8))
+    assert {r["index"] for r in lines(RECORD)} == set(range(1, 8))
 
 
 def test_truncated_answers_can_be_left_out(grpo, caplog):
@@ -174,14 +175,14 @@ def test_a_broker_gives_the_same_best_step(market, broker, held, length, caplog)
         bought = broker.train(**held, budget=1, out="fed", on_event=on_event)
     assert (bought.params, bought.result["best_step"]) == (run.params, 2)
     assert weights("fed/best") == weights("local/best")
-    assert lines("fed/rollouts.jsonl") == lines("local/rollouts.jsonl")
+    assert lines("fed.private/rollouts.jsonl") == lines("local.private/rollouts.jsonl")
     assert timeless("fed/log.jsonl") == timeless("local/log.jsonl", "grad_norm", "reward_std")
     assert f"Steps: {run.step} of {held['steps']}" in pathlib.Path("fed/README.md").read_text()
     assert "has changed" not in caplog.text and "goes back" not in caplog.text
     assert (bought.step, bought.result["stopped_early"]) == (run.step, run.result["stopped_early"])
     assert weights(bought.result["best_path"]) == weights("local/best")
     assert [m["step"] for m in bought.history] == [m["step"] for m in run.history]
-    inputs = {"base": held["base"], "data": ROWS, "rewards": "fed/rollouts.jsonl"}
+    inputs = {"base": held["base"], "data": ROWS, "rewards": "fed.private/rollouts.jsonl"}
     assert gradmill.verify("fed/best", inputs=inputs, replay="all")["unchecked"] == ["rewards"]
     job = broker.submit(**held, budget=1, out="fed")
     assert job.wait()["state"] == "done"
@@ -214,7 +215,7 @@ def test_the_best_step_outlasts_a_lost_record(market, broker, held):
             best = weights(more["out"] + "/best")
             # In the second pass, the job at the broker is already at its last batch.
             for _ in range(2):
-                pathlib.Path(more["out"], "rollouts.jsonl").unlink()
+                pathlib.Path(more["out"] + ".private/rollouts.jsonl").unlink()
                 run = train(**held, **more)
                 assert (run.step, run.result["best_step"]) == (6, 2)
                 assert weights(run.result["best_path"]) == best
@@ -224,7 +225,7 @@ def test_the_best_step_outlasts_a_lost_record(market, broker, held):
 
 
 def record_of(run):
-    return lines(run.out / "rollouts.jsonl")
+    return lines(run.out.with_suffix(".private") / "rollouts.jsonl")
 
 
 def test_a_fed_run_forgets_an_abandoned_best_step_and_warns_once(market, broker, held, caplog):
@@ -258,7 +259,7 @@ def test_a_record_keeps_its_weights_and_their_order(held):
         gradmill.train(**held | failing_at(1), out="out")
     with pytest.raises(gradmill.InputError, match="keep the order"):
         gradmill.train(**held | {"reward": [peak, first]}, out="out", resume=True)
-    held["objective"]["record"] = str(pathlib.Path("out/rollouts.jsonl").absolute())
+    held["objective"]["record"] = str(pathlib.Path(RECORD).absolute())
     with pytest.raises(gradmill.InputError, match="jsonl:1: .*made with other weights"):
         gradmill.train(**held | {"reward_weights": [9, 0]}, out="replay")
 

@@ -10,6 +10,7 @@ import threading
 import gradmill
 import pytest
 
+RECORD = "out.private/rollouts.jsonl"
 ROWS = [{"prompt": [{"role": "user", "content": f"{n}?"}], "number": n} for n in range(6)]
 
 
@@ -115,7 +116,7 @@ def test_rewards_have_the_signature_of_trl(grpo):
 
     run = gradmill.train(**grpo, reward=[reward, constant], out="out")
     assert sorted(seen[:24]) == sorted(list(range(6)) * 4)
-    record = lines("out/rollouts.jsonl")
+    record = lines(RECORD)
     assert [r["reward"] for r in record] == [r["tokens"][0] * (r["index"] % 2) + 0.5 for r in record]
     for step, logged in zip(run.history, lines("out/log.jsonl")):
         own = [r for r in record if r["step"] == step["step"]]
@@ -139,7 +140,7 @@ def test_what_else_trl_allows(grpo, caplog):
     assert (len(loops), steps) == (1, [(n, 4) for n in range(4)])
     assert "prompt 3 got no reward" in caplog.text
     assert "for 4 steps, so GRPO learns nothing" in caplog.text
-    record = pathlib.Path("out/rollouts.jsonl").read_text()
+    record = pathlib.Path(RECORD).read_text()
     assert '"reward":null' in record
     pathlib.Path("edited").write_text(record.rstrip())
     again = gradmill.train(run.job_file, set={"objective.record": "edited"}, out="again")
@@ -151,7 +152,7 @@ def test_an_overwritten_run_leaves_no_rewards_behind(grpo):
     with pytest.raises(gradmill.InputError, match="step 1"):
         gradmill.train(**grpo, reward=lambda: 1 / 0, out="out", overwrite=True)
     gradmill.train(**grpo, reward=lambda number: number, out="out", resume=True)
-    assert all(line["reward"] == line["index"] for line in lines("out/rollouts.jsonl"))
+    assert all(line["reward"] == line["index"] for line in lines(RECORD))
 
 
 def test_a_record_with_a_gap_is_reported(grpo, caplog):
@@ -161,7 +162,7 @@ def test_a_record_with_a_gap_is_reported(grpo, caplog):
             reward=lambda number, trainer_state: number * (trainer_state.global_step < 2),
             out="out",
         )
-    os.truncate("out/rollouts.jsonl", 500)
+    os.truncate(RECORD, 500)
     gradmill.train(**grpo, reward=length, out="out", resume=True)
     assert caplog.text.count("lacks answers of earlier steps") == 1
 
@@ -176,15 +177,15 @@ def test_sampling_and_training_take_turns_in_little_memory(grpo):
 def test_another_objective_removes_the_record(grpo, job):
     gradmill.train(**grpo, reward=length, out="out")
     gradmill.train(**job, out="out", overwrite=True)
-    assert not os.path.exists("out/rollouts.jsonl")
+    assert not os.path.exists(RECORD)
 
 
 def test_the_record_repeats_the_run_and_proves_its_tokens(grpo, cli):
     run = gradmill.train(**grpo, reward=length, shards=8, out="out")
     record = ("--set", "objective.record=rollouts.jsonl")
     assert cli("train", run.job_file, *record, "--out", "again")["params"] == run.params
-    assert lines("again/rollouts.jsonl") == lines("out/rollouts.jsonl")
-    forged = lines("out/rollouts.jsonl")
+    assert lines("again.private/rollouts.jsonl") == lines(RECORD)
+    forged = lines(RECORD)
     forged[20]["tokens"][-1] ^= 1
     pathlib.Path("forged.jsonl").write_text("".join(json.dumps(line) + "\n" for line in forged))
     with pytest.raises(gradmill.Error, match=r'forged.jsonl:21: "tokens" is not what'):
@@ -194,7 +195,7 @@ def test_the_record_repeats_the_run_and_proves_its_tokens(grpo, cli):
 def test_the_first_answers_are_those_of_generate(grpo, base):
     gradmill.train(**{**grpo, "data": ROWS[:1], "steps": 1}, reward=length, seed=5, out="out")
     answers = gradmill.generate(base, ROWS[:1], answers=8, tokens=6, seed=5, temperature=1)
-    assert [a["tokens"] for a in answers] == [r["tokens"] for r in lines("out/rollouts.jsonl")]
+    assert [a["tokens"] for a in answers] == [r["tokens"] for r in lines(RECORD)]
 
 
 def raises(number, rewards):
@@ -231,14 +232,16 @@ def test_a_failing_reward_loses_nothing(grpo, fault, message):
     rest = gradmill.train(**grpo, reward=length, out="out", resume=True)
     assert (len(steps) + len(rest.history), rest.params) == (4, whole.params)
     assert steps
-    assert lines("out/rollouts.jsonl") == lines("whole/rollouts.jsonl")
+    assert lines(RECORD) == lines("whole.private/rollouts.jsonl")
 
 
 def test_after_a_crash_recorded_rewards_are_not_asked_for_again(grpo):
     whole = gradmill.train(**grpo, reward=length, out="whole")
-    record = pathlib.Path("whole/rollouts.jsonl").read_text()
-    pathlib.Path("out").mkdir()
-    pathlib.Path("out/rollouts.jsonl").write_text(record[: len(record) * 7 // 8])
+    record = pathlib.Path("whole.private/rollouts.jsonl").read_text()
+    for folder in ("out", "out.private"):
+        pathlib.Path(folder).mkdir()
+        pathlib.Path(folder, ".gradmill-id").write_text("0" * 32)
+    pathlib.Path(RECORD).write_text(record[: len(record) * 7 // 8])
     calls = []
 
     def counted(completions, **_):
@@ -247,7 +250,7 @@ def test_after_a_crash_recorded_rewards_are_not_asked_for_again(grpo):
 
     counted.__name__ = "length"
     assert gradmill.train(**grpo, reward=counted, out="out", resume=True).params == whole.params
-    assert (len(calls), pathlib.Path("out/rollouts.jsonl").read_text()) == (1, record)
+    assert (len(calls), pathlib.Path(RECORD).read_text()) == (1, record)
 
 
 @pytest.mark.parametrize(

@@ -158,7 +158,7 @@ def test_a_run_that_was_stopped_with_the_first_format_resumes(base):
     resumed = gradmill.train(data="t.parquet", out="run", resume=True, **job)
     assert resumed.history[0]["step"] > 2
     assert resumed.params == gradmill.train(data=rounded, out="whole", **job).params
-    assert [path.name for path in pathlib.Path("run").glob("data*")] == ["data.jsonl"]
+    assert [path.name for path in pathlib.Path().glob("run*/data*")] == ["data.jsonl"]
     assert gradmill.train(data="t.parquet", out="new", **job).params != resumed.params
 
 

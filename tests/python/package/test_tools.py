@@ -10,6 +10,7 @@ import threading
 import gradmill
 import pytest
 
+RECORD = "out.private/rollouts.jsonl"
 TESTS = pathlib.Path(__file__).parents[2]
 sys.path.insert(0, str(TESTS / "rollout"))
 import tool_model
@@ -60,7 +61,7 @@ def test_mistakes_become_messages_and_are_counted(caplog):
     deep = call("add", a=json.loads("[" * 70 + "]" * 70), b=[])
     calls = [SHORT[1], call("add", a="x", b=1), call("exit"), '{"name": "add", "argu', deep]
     run = gradmill.train(**grpo(calls, tokens=2000, batch=32))
-    record = lines("out/rollouts.jsonl")
+    record = lines(RECORD)
     said = [message["content"] for message in results(record)]
     assert set(said) == {
         "5",
@@ -90,7 +91,7 @@ def test_integers_of_any_size_reach_tools_and_rewards(cli):
         return turns(completions)
 
     run = gradmill.train(**grpo(calls, tokens=600, batch=32, reward=reward))
-    assert {message["content"] for message in results(lines("out/rollouts.jsonl"))} == {
+    assert {message["content"] for message in results(lines(RECORD))} == {
         str(large + 1),
         "{'error': 'The tool call is malformed.'}",
         f'" {large} \\',
@@ -107,10 +108,10 @@ def test_a_string_keeps_its_white_space_and_trimmed_records_still_replay(cli):
             json.dumps({"text": code})[1:-1], json.dumps({"text": argument})[1:-1]
         )
         assert edited != record
-        pathlib.Path("out/rollouts.jsonl").write_text(edited)
-        job = {"set": {"objective.record": "out/rollouts.jsonl"}, "out": out}
+        pathlib.Path(RECORD).write_text(edited)
+        job = {"set": {"objective.record": RECORD}, "out": out}
         params = gradmill.train("out/job.json", **job).params
-        assert lines(f"{out}/rollouts.jsonl") == lines("out/rollouts.jsonl")
+        assert lines(f"{out}.private/rollouts.jsonl") == lines(RECORD)
         return params
 
     def edit(text: str, line: int):
@@ -126,7 +127,7 @@ def test_a_string_keeps_its_white_space_and_trimmed_records_still_replay(cli):
     tags = f"<parameter=text>\n{code}\n</parameter><parameter=line>\n 7 \n</parameter>"
     run = gradmill.train(**grpo([f"<function=edit>{tags}</function>"], tools=[edit], tokens=400))
     assert seen == {(code, 7)}
-    record = "".join(json.dumps(line) + "\n" for line in lines("out/rollouts.jsonl"))
+    record = "".join(json.dumps(line) + "\n" for line in lines(RECORD))
     assert replay(code.strip(), "as_released") == run.params
     with pytest.raises(gradmill.Error, match="has been changed"):
         replay("x = 2", "changed")
@@ -156,7 +157,7 @@ def test_an_exception_without_a_text_does_not_stop_the_run():
         raise StatusError(404)
 
     gradmill.train(**grpo(tools=[like_add(failing)]))
-    said = {message["content"] for message in results(lines("out/rollouts.jsonl"))}
+    said = {message["content"] for message in results(lines(RECORD))}
     assert said == {"{'error': 'StatusError'}"}
 
 
@@ -168,7 +169,7 @@ def test_a_result_cannot_become_control_tokens():
     file = json.loads(pathlib.Path("base/tokenizer.json").read_text())
     marks = {token["id"]: token["content"] for token in file["added_tokens"]}
     pieces = {i: piece for piece, i in file["model"]["vocab"].items()} | marks
-    replies = [r["tokens"][a:b] for r in lines("out/rollouts.jsonl") for a, b in r["tool_spans"]]
+    replies = [r["tokens"][a:b] for r in lines(RECORD) for a, b in r["tool_spans"]]
     assert replies
     for reply in replies:
         found = [marks[token] for token in reply if token in marks]
@@ -184,7 +185,7 @@ def test_a_template_that_makes_control_tokens_of_a_result_does_not_get_it():
     lowering = tool_model.TEMPLATE.replace(": {{ m.content }}", changing)
     ids = tool_model.write("base", tool_model.table(SHORT), lowering)
     gradmill.train(**job)
-    replies = [r["tokens"][a:b] for r in lines("out/rollouts.jsonl") for a, b in r["tool_spans"]]
+    replies = [r["tokens"][a:b] for r in lines(RECORD) for a, b in r["tool_spans"]]
     assert replies
     assert all(r.count(ids["<|im_end|>"]) == r.count(ids["<tool_response>"]) for r in replies)
 
@@ -207,7 +208,7 @@ def test_the_result_is_shown_the_tools_of_its_training(cli):
 def test_turns_and_results_have_limits():
     tools = [like_add(lambda **_: "é" * 10**6)]
     run = gradmill.train(**grpo(tools=tools, tool_turns=1, result_bytes=33, tokens=100, batch=32))
-    record = lines("out/rollouts.jsonl")
+    record = lines(RECORD)
     assert {message["content"] for message in results(record)} == {"é" * 10 + "\n[truncated]"}
     assert max(len(line["tool_spans"]) for line in record) == 1
     unanswered = [line for line in record if line["finish_reason"] == "tool_calls"]
@@ -228,7 +229,7 @@ def test_async_tools_run_side_by_side():
         return 1 / (a - 2)
 
     gradmill.train(**grpo(tools=[like_add(slow)]))
-    said = {message["content"] for message in results(lines("out/rollouts.jsonl"))}
+    said = {message["content"] for message in results(lines(RECORD))}
     assert max(most) > 2 and said == {"-1.0", "{'error': 'division by zero'}"}
 
 
@@ -238,15 +239,15 @@ def test_the_record_repeats_a_run_without_its_tools(cli):
     job = grpo(steps=3, validation=0.25, eval_every=2, result_bytes=40, tools=[changing])
     run = gradmill.train(**job)
     assert "tools_validation/call_frequency" in run.history[0]
-    record = lines("out/rollouts.jsonl")
+    record = lines(RECORD)
     assert any(len(line["tool_results"]) > len(results([line])) for line in record)
     replay = ("train", "out/job.json", "--set", "objective.record=rollouts.jsonl")
     assert cli(*replay, "--out", "again")["params"] == run.params
-    assert lines("again/rollouts.jsonl") == record
+    assert lines("again.private/rollouts.jsonl") == record
 
     # A run that was killed before its first checkpoint has only its rollouts.jsonl to resume from.
     pathlib.Path("killed").mkdir()
-    pathlib.Path("killed/rollouts.jsonl").write_text(pathlib.Path("out/rollouts.jsonl").read_text())
+    pathlib.Path("killed/rollouts.jsonl").write_text(pathlib.Path(RECORD).read_text())
     killed = job | {"tools": [like_add(unused)], "out": "killed", "resume": True}
     assert gradmill.train(**killed).params == run.params
 
@@ -262,7 +263,7 @@ def test_the_record_repeats_a_run_without_its_tools(cli):
 
 def test_a_record_that_ends_asks_for_the_tools():
     whole = gradmill.train(**grpo(steps=2))
-    first = lines("out/rollouts.jsonl")[:16]
+    first = lines(RECORD)[:16]
     pathlib.Path("first.jsonl").write_text("".join(json.dumps(line) + "\n" for line in first))
     job = {"set": {"objective.record": "first.jsonl"}, "reward": turns, "out": "again"}
     with pytest.raises(gradmill.NotFoundError, match="later ones need the tools' functions"):
@@ -287,12 +288,13 @@ def test_a_run_that_is_stopped_in_a_tool_goes_on():
     with pytest.raises(gradmill.Error, match="tool_turns"):
         gradmill.train(**job, resume=True, tool_turns=3)
     # Leave part of the second step in the record, as a crash would.
-    with open("out/rollouts.jsonl", "a") as record:
-        record.write(json.dumps(lines("whole/rollouts.jsonl")[16] | {"tool_results": []}) + "\n")
+    with open(RECORD, "a") as record:
+        line = lines("whole.private/rollouts.jsonl")[16] | {"tool_results": []}
+        record.write(json.dumps(line) + "\n")
     rest = gradmill.train(out="out", resume=True, reward=turns, tools=[add])
     assert (rest.history[0]["step"], rest.params) == (2, whole.params)
     assert rest.job_file.name == "job.json"
-    assert lines("out/rollouts.jsonl") == lines("whole/rollouts.jsonl")
+    assert lines(RECORD) == lines("whole.private/rollouts.jsonl")
 
 
 def test_evaluate_calls_the_tools_for_both_models(caplog):
@@ -344,7 +346,7 @@ def test_a_template_that_cannot_serve_is_refused(old, new, why):
     tool_model.write("base", tool_model.table(SHORT), tool_model.TEMPLATE.replace(old, new))
     with pytest.raises(gradmill.Error, match=f"tools need another .*: this one {why}"):
         gradmill.train(**job)
-    assert not pathlib.Path("out/rollouts.jsonl").exists()
+    assert not pathlib.Path(RECORD).exists()
 
 
 def undescribed(a: int):

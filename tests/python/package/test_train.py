@@ -34,6 +34,7 @@ def test_the_manuals_example_pulls_and_equals_the_command_line(cli, monkeypatch,
     pathlib.Path("job.json").write_text(json.dumps(by_hand))
     assert cli("train", "job.json", "--out", "by-hand")["params"] == names["run"].params
     shutil.move("bot", "moved")
+    shutil.move("bot.private", "moved.private")
     assert cli("train", "moved/job.json", "--out", "again")["params"] == names["run"].params
 
 
@@ -51,7 +52,7 @@ def test_metrics_logs_and_bars(job, chats, caplog, capfd):
     assert [m["step"] for m in seen if "loss_validation" in m] == [0, 3, 6]
     assert all(isinstance(value, (int, float)) for m in seen for value in m.values())
     assert (threads, run.history, run.step) == ({threading.current_thread()}, seen, 6)
-    assert len((run.out / "validation.jsonl").read_text().splitlines()) == 4
+    assert len(pathlib.Path("out [1].private/validation.jsonl").read_text().splitlines()) == 4
     assert caplog.records
     assert capfd.readouterr() == ("", "")
     gradmill.train(**job, out="bars", progress=True)

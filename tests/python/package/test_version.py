@@ -50,7 +50,8 @@ def test_a_new_run_states_the_librarys_version_and_resumes_with_it(grpo):
     run = gradmill.train(**grpo, out="out", resume=True)
     assert run.job_file.name == "job.json" and read(run.job_file)["version"] == latest
     assert run.params == gradmill.train(**grpo, version=latest, out="named").params
-    lines = [json.loads(line) for line in (run.out / "rollouts.jsonl").read_text().splitlines()]
+    written = run.out.with_suffix(".private") / "rollouts.jsonl"
+    lines = [json.loads(line) for line in written.read_text().splitlines()]
     assert {line["job_version"] for line in lines} == {latest}
     assert any("validation" in line for line in lines)
 
@@ -59,7 +60,7 @@ def test_a_record_gives_its_version_to_the_job_that_repeats_it(grpo):
     grpo["data"] = ROWS
     for version in (1, 2, 3):
         run = gradmill.train(**grpo, version=version, out=f"first-{version}")
-        record = {"objective.record": run.out / "rollouts.jsonl"}
+        record = {"objective.record": run.out.with_suffix(".private") / "rollouts.jsonl"}
         again = gradmill.train(**grpo | {"reward": None}, set=record, out=f"again-{version}")
         assert again.params == run.params
         assert f'"version": {version}' in (again.out / "README.md").read_text()
