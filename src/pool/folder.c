@@ -7,6 +7,7 @@
 #include "buyer/calls.h"
 #include "buyer/options.h"
 #include "model/pretrained.h"
+#include "model/private_folder.h"
 #include "pool/keys.h"
 #include "pool/results.h"
 #include "pool/sweep_cancel.h"
@@ -205,14 +206,14 @@ static enum gm_status pool_open_and_run_action(struct gm_call *call, void *ctx,
 {
     struct visit *visit = ctx;
     char folder[GM_PATH_MAX] = "";
-    if (!run_folder_find(visit->folder, visit->out))
+    if (!run_folder_find(visit->folder, visit->out) || !gm_train_ssh_pool_find(visit->out, folder))
         return gm_error_set(err, GM_NOT_FOUND, "%s has no unfinished run over SSH", visit->folder);
-    gm_text_append(folder, sizeof folder, "%s/pool", visit->out);
     enum gm_status status =
         gm_private_pool_open_broker_only(&visit->pool, call, folder, visit->only_looks, err);
     if (status == GM_OK)
         status = visit->work(visit, err);
     gm_private_pool_close(&visit->pool, GM_HOSTS_PAUSE);
+    gm_private_folder_tidy(visit->out);
     return status;
 }
 

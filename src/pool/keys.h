@@ -1,4 +1,4 @@
-/* Where the private pool of `train --ssh` keeps its secrets. The pool is inside --out, which is
+/* Where the private pool of `train --ssh` keeps its secrets. The pool is beside --out, which is
    chosen for its size and may be on a file system where every user can read every file. The secrets
    therefore go into the user's state folder, under gradmill/pools/ID, and a marker file in the pool
    holds only that id.

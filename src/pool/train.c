@@ -12,6 +12,7 @@
 #include "buyer/calls.h"
 #include "buyer/options.h"
 #include "call/option_list.h"
+#include "model/private_folder.h"
 #include "pool/job_needs.h"
 #include "pool/results.h"
 #include "pool/ssh/link.h"
@@ -99,7 +100,6 @@ static const char *out_folder_conflict(const struct run *run)
     return gm_pool_has_model(out)                          ? "a model"
            : has_file(out, GM_SUBMISSION_FILE)             ? "a job at another broker"
            : has_file(out, "state/checkpoint.cbor")        ? "a stopped local run"
-           : has_file(out, "pool")                         ? "another folder named pool"
            : !run->is_sweep && has_file(out, "sweep.json") ? "a sweep"
                                                            : NULL;
 }
@@ -107,13 +107,20 @@ static const char *out_folder_conflict(const struct run *run)
 static enum gm_status out_folder_check(struct run *run, struct gm_error *err)
 {
     GM_TRY(gm_args_required(&run->call->args, "--out", &run->out, err));
-    if (snprintf(run->folder, sizeof run->folder, "%s/pool", run->out) >= GM_PATH_MAX / 2)
+    if (strlen(run->out) >= GM_PATH_MAX / 2)
         return gm_error_set(err, GM_USAGE, "--out: the path is too long");
     const char *content = out_folder_conflict(run);
-    run->is_new = !gm_train_ssh_run_exists(run->out);
-    return content == NULL ? GM_OK
-                           : gm_error_set(err, GM_EXISTS, "%s has %s already: name another --out",
-                                          run->out, content);
+    run->is_new = !gm_train_ssh_pool_find(run->out, run->folder);
+    if (run->is_new && has_file(run->out, GM_SUBMISSION_FILE))
+        GM_TRY(gm_private_folder_check(run->out, err));
+    if (content != NULL)
+        return gm_error_set(err, GM_EXISTS, "%s has %s already: name another --out", run->out,
+                            content);
+    if (run->is_new) {
+        GM_TRY(gm_private_folder_make(run->out, run->folder, err));
+        gm_text_append(run->folder, sizeof run->folder, "/pool");
+    }
+    return GM_OK;
 }
 
 static size_t replicated_jobs_count(const struct run *run)
@@ -452,7 +459,9 @@ static void run_end(struct run *run, enum gm_status status, struct gm_error *err
     gm_private_pool_close(pool, end);
     if ((pool->is_spent && is_used) || (run->is_revived && !gm_train_ssh_run_exists(run->out)))
         gm_pool_submission_files_retire(run->out, run->is_sweep);
-    if (pool->is_spent)
+    if (!run->is_quote)
+        gm_private_folder_tidy(run->out);
+    if (pool->is_spent || (!run->is_quote && run->is_new))
         (void)gm_dir_remove(run->out, NULL);
     if (is_foreign)
         (void)gm_error_set(err, status,

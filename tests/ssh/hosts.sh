@@ -201,7 +201,7 @@ ends() {
 has_trained() {
     [ "$code" = 0 ] || fail "$1: the exit code is $code"
     cmp "$dir/alone-$2/model.safetensors" "$dir/$1/model.safetensors" || fail "$1 has other weights than train gives"
-    [ ! -e "$dir/$1/pool" ] || fail "$1 still has its pool"
+    [ ! -e "$dir/$1.private/pool" ] || fail "$1 still has its pool"
     [ -z "$(ip netns pids laptop)" ] || fail "$1: processes are left on the laptop"
     say "ok: $1 has the weights of train"
 }

@@ -73,6 +73,6 @@ ends 9 'did not end well; steps-1000000: the job is cancelled' train "$@" --ssh 
 says 'steps-40  *done  *40 '
 cksum runs/steps-30/model.safetensors runs/steps-1000000/model.safetensors | cmp - before.txt ||
     fail "the repeated sweep has replaced a model"
-[ -z "$(find runs -name submission.txt -o -name pool)" ] || fail "the repeated sweep has left its pool"
+[ -z "$(find runs* -name submission.txt -o -name pool)" ] || fail "the repeated sweep has left its pool"
 until_true is_clean box
 [ -z "$(ip netns pids laptop)" ] || fail "processes are left on the laptop"

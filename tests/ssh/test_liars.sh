@@ -21,7 +21,7 @@ until_true is_clean liar
 host_own liar
 printf 'Host renamed\n  HostName 10.201.0.11\n  Port 2222\n  User renter\n' >>"$HOME/.ssh/config"
 ends 7 'renamed: it is banned' train job.json --ssh renamed --out gross
-[ "$(find "$HOME/.local/state/gradmill/pools/$(cut -d ' ' -f 3 gross/pool/private)/hosts" -name '*.key' | wc -l)" = 1 ] || fail "the liar has got a second key"
+[ "$(find "$HOME/.local/state/gradmill/pools/$(cut -d ' ' -f 3 gross.private/pool/private)/hosts" -name '*.key' | wc -l)" = 1 ] || fail "the liar has got a second key"
 laptop train job.json --ssh honest --out gross
 has_trained gross job
 

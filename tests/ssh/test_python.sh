@@ -52,4 +52,4 @@ assert remote.params == gradmill.train("grpo/job.json", out="local", reward=rewa
 assert calls_remote == calls - 1, "the second call did not go on where the first stopped"
 END
 until_true is_clean box
-[ ! -e rewarded/pool ] || fail "the pool is left"
+[ ! -e rewarded.private/pool ] || fail "the pool is left"

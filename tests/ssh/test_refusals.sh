@@ -27,9 +27,9 @@ refused 2 'threads' --ssh box --threads many
 refused 2 'twins need two hosts' --ssh box --set verify.replicate=1
 refused 2 'are the same host' --ssh box --ssh "ssh://renter@$ip:2222" --set verify.replicate=1
 refused 2 'twins need two hosts' --ssh box --sweep verify.replicate=0,1
-mkdir -p project/pool && : >project/pool/state.db && : >project/pool/broker.key
-ends 4 'another folder named pool' train job.json --ssh box --out project
-[ -e project/pool/broker.key ] || fail "another broker's folder is deleted"
+mkdir -p project.private/pool && : >project.private/pool/state.db && : >project.private/pool/broker.key
+ends 4 'project.private is needed .* is something else' train job.json --ssh box --out project
+[ -e project.private/pool/broker.key ] || fail "another broker's folder is deleted"
 refused 2 'the job trains no adapter' --ssh box --merge
 refused 3 'lr' --ssh box --sweep train.optimizer.lr=1e-2,1e30
 ! grep -q Accepted box.log || fail "one of these has logged in"

@@ -7,6 +7,8 @@
 hosts_open "$@"
 job_write job 1000000 1 0 2
 sed -i 's/"seed": 3,/& "eval_every": 20, "save_every": 50,/' job.json
+echo 'Patient 4711' >>text.txt
+quotes_data() { grep -rqaP 'P\x00*a\x00*t\x00*i\x00*e\x00*n\x00*t\x00* \x00*4' "$1"; }
 host_make box
 host_own box
 host_boot box
@@ -40,11 +42,16 @@ says "wrote model/checkpoint-$step"
 is_after "$step" "model/checkpoint-$step"
 [ -f model/best/model.safetensors ] || fail "the stopped run has no best weights"
 [ -f "model/checkpoint-$((step / 50 * 50 - 50))/model.safetensors" ] || fail "an earlier checkpoint is missing"
-[ -z "$(find model -name '*.key')" ] || fail "--out holds a secret key"
+[ -z "$(find model model.private -name '*.key')" ] || fail "--out holds a secret key"
+quotes_data model.private || fail "the pool has no data"
+! quotes_data model || fail "the result's folder has the data"
 
 mv model moved
+ends 4 'must be moved together' train job.json --ssh box --out moved
+mv model.private moved.private
 ends 0 "\"step\":$step," status moved --json
 cp -a moved copy
+cp -a moved.private copy.private
 ends 4 'copies of one run' cancel copy
 ends 0 "after step $step" fetch moved --out got
 is_after "$step" got
@@ -57,9 +64,9 @@ has_data box || fail "the host has not kept the stopped run's data"
 ends 0 'cancelled the run' cancel moved
 until_true is_clean box
 is_after "$step" moved
-if [ -e moved/pool ] || [ -e moved/submission.txt ] || [ -n "$(ls "$pools")" ]; then fail "cancel has left the pool"; fi
+if [ -e moved.private ] || [ -e moved/submission.txt ] || [ -n "$(ls "$pools")" ]; then fail "cancel has left the pool"; fi
 ends 4 'If a copy of the run has ended' train job.json --ssh box --out copy
-[ -e copy/pool/state.db ] || fail "a pool is removed because its keys are missing"
+[ -e copy.private/pool/state.db ] || fail "a pool is removed because its keys are missing"
 
 # A sweep loses its only host for good, because the host key at that address changes.
 start said train job.json --ssh box --out runs --sweep train.optimizer.lr=1e-2,1e-3 --json
@@ -78,8 +85,8 @@ ends 0 'after step' fetch runs/lr-1e-2 --best --out best
 ends 2 'name the subfolder' fetch runs --out all
 ends 2 'as a whole' cancel runs/lr-1e-2
 laptop cancel runs
-if [ "$code" = 0 ] || [ ! -e runs/pool ]; then fail "the first cancel gives up a host that it could not clean"; fi
+if [ "$code" = 0 ] || [ ! -e runs.private/pool ]; then fail "the first cancel gives up a host that it could not clean"; fi
 says 'tries once more'
 ends 0 'weights runs/lr-1e-2$' cancel runs
-[ -z "$(find runs -name submission.txt -o -name pool)$(ls "$pools")" ] || fail "cancel has left the sweep's pool"
+[ -z "$(find runs* -name submission.txt -o -name pool)$(ls "$pools")" ] || fail "cancel has left the sweep's pool"
 [ -z "$(ip netns pids laptop)" ] || fail "processes are left on the laptop"

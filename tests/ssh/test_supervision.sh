@@ -20,7 +20,7 @@ node_boot() {
 each_kill() { for each in $(host_pids "$1" "$2"); do kill -KILL "$each" 2>/dev/null; done; } # HOST TEXT
 hang_up() { each_kill "$1" '^sshd[a-z-]*: renter'; }
 name_lead() { sed -i "/^Host one\$/,/HostName/s/HostName .*/HostName $1/" "$HOME/.ssh/config"; } # ADDRESS
-worker_key() { echo "$HOME/.local/state/gradmill/pools/$(cut -d " " -f 3 model/pool/private)"/hosts/*.key; }
+worker_key() { echo "$HOME/.local/state/gradmill/pools/$(cut -d " " -f 3 model.private/pool/private)"/hosts/*.key; }
 steps() { grep -o '"step":[0-9]*' said.log | cut -d : -f 2; }
 is_past() { is_saying . && [ "$(steps | tail -n 1)" -gt "$1" ] 2>/dev/null; }
 advances() { until_true is_past $(($(steps | tail -n 1) + 20)); }
@@ -152,7 +152,7 @@ for guard in janitor runner; do
     until_true is_clean one
     say "ok: a worker without its $guard ends after 12 hours"
     name_lead "$first"
-    rm -r model
+    rm -r model model.private
     train_start
     folder=$(echo "$dir"/one/.cache/gradmill/ssh/????????????????)
     kill -KILL "$(pid_of said)"

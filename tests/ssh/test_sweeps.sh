@@ -29,7 +29,7 @@ echo more >>text.txt
 ends 4 'a sweep with other settings or data' "$@" --sweep train.save_every=4,5
 mv text.kept text.txt
 [ "$(grep -c Accepted box.log)" = "$logins" ] || fail "a finished sweep is refused only after the login"
-[ -z "$(find saves -name submission.txt -o -name pool)" ] || fail "a finished sweep points at a broker"
+[ -z "$(find saves* -name submission.txt -o -name pool)" ] || fail "a finished sweep points at a broker"
 ends 0 'save_every-10' "$@" --sweep train.save_every=4,5,10
 [ -d saves/save_every-10/checkpoint-10 ] || fail "a finished sweep cannot be extended"
 ends 0 'cost  *only the rent' train job.json --ssh box --sweep train.save_every=4,5 --dry-run
@@ -43,7 +43,7 @@ ends 8 'diverged' train job.json --ssh box --out rates "$@" --sweep train.optimi
 for folder in wild rates/lr-100; do
     [ -f $folder/checkpoint-5/model.safetensors ] || fail "$folder has lost its checkpoints"
 done
-if [ -e wild/pool ] || [ -e rates/pool ]; then fail "a pool is left"; fi
+if [ -e wild.private ] || [ -e rates.private ]; then fail "a pool is left"; fi
 
 # The host is honest in the first job, and forges in the second.
 steps() { start said train job.json --out doubt --sweep train.steps=20,3000 --ssh "$1"; }

@@ -78,5 +78,5 @@ laptop train job.json --ssh box --out sweep --sweep train.optimizer.lr=1e-2,1e-3
 says '"event":"sweep"'
 cmp alone-job/model.safetensors sweep/lr-1e-2/model.safetensors || fail "the sweep has other weights than train gives"
 [ -f sweep/lr-1e-3/best/model.safetensors ] || fail "a job of the sweep has lost its best weights"
-if [ ! -f sweep/sweep.html ] || [ -e sweep/pool ]; then fail "the sweep has no page, or still its pool"; fi
+if [ ! -f sweep/sweep.html ] || [ -e sweep.private ]; then fail "the sweep has no page, or still its pool"; fi
 until_true is_clean box

@@ -21,7 +21,7 @@ is_past() {
 advances() { until_true is_past $((${1:-0} + 50)); }
 nothing_lost() { # TROUBLE
     advances "$before"
-    ! grep 'is void' model/pool/broker.log || fail "$1 has voided a segment"
+    ! grep 'is void' model.private/pool/broker.log || fail "$1 has voided a segment"
     grep -o '"step":[0-9]*' said.log | cut -d : -f 2 | sort -c -n || fail "$1 has set the job back"
     [ "$(worker_pid box)" = "$worker" ] || fail "$1: the worker was replaced"
     say "ok: $1 has lost none of $before steps"
