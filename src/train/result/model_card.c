@@ -388,7 +388,7 @@ static void command_put(struct card *card, const struct gm_provenance *record)
                         card->revision);
         else
             card_printf(card, " %s%s", gm_input_role_option(role, usage),
-                        role->kind == GM_INPUT_LOG ? "FOLDER/rollouts.jsonl" : "PATH");
+                        role->kind == GM_INPUT_LOG ? "FOLDER.private/rollouts.jsonl" : "PATH");
     }
     card_printf(card, "%s --replay all\n```\n\n",
                 card->graph != NULL ? " --input folder=EXPORTED" : "");
