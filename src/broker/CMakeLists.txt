@@ -18,7 +18,7 @@ gm_library(NAME gm_broker FOLDER broker
     schedule/progress.c schedule/quota.c schedule/reserve.c schedule/share_requests.c schedule/stage.c
     schedule/submit.c
     segment/commit.c segment/deadline.c segment/diloco_plan.c segment/diloco_settle.c segment/dispute.c
-    segment/divergence.c segment/feed.c segment/plan.c segment/query.c segment/replay.c segment/second_plan.c
+    segment/divergence.c segment/early_end.c segment/feed.c segment/plan.c segment/query.c segment/replay.c segment/second_plan.c
     segment/grant.c segment/settle.c
     state/buyers.c state/decisions.c state/devices.c state/escrow.c state/job_index.c state/list.c state/mail.c
     state/members.c state/proven.c state/query.c state/reply.c state/table.c state/table_job.c state/tokens.c

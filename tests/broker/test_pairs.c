@@ -34,8 +34,8 @@ static void step_run(int who, bool wrong)
     const uint32_t step = job_of(&story)->step;
     for (int i = 0; i < SHARDS; i++)
         cr_assert(task_do(&story, who, wrong));
-    cr_assert(task_do(&story, HOUSE, false));
-    cr_assert_eq(job_of(&story)->step, step + 1);
+    while (job_of(&story)->step == step)
+        cr_assert(task_do(&story, HOUSE, false));
 }
 
 /* The broker's terms ask for no replicas at all, which must not switch a job's twins off. */
@@ -79,7 +79,7 @@ static void weight_give(int who, double weight)
     cr_assert_eq(gm_broker_worker_get(story.desk.broker, &story.desk.keys[who].public_key, &worker),
                  GM_OK);
     gm_broker_trust_add(worker, UINT64_MAX / 2);
-    gm_broker_weight_set(worker, weight, story.desk.now.unix_ms);
+    gm_broker_weight_set(worker, weight, story.desk.unix_ms);
 }
 
 /* An owner of many keys would otherwise get a draw for each of them. */

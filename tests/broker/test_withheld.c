@@ -38,10 +38,10 @@ static void job_open(int waiting)
     struct gm_lab_options options = market_options(STEPS);
     options.evaluate_every = PART;
     gm_desk_twins = true;
-    market_waiting = waiting;
     market_open(&market, &options, 0);
     market_establish(&market, FIRST, 0);
     market_establish(&market, SECOND, 1);
+    cr_assert(waiting == 0 || !run_begin(&market, waiting, &twin), "it is alone");
 }
 
 static void part_deliver(struct run *run)
@@ -62,8 +62,7 @@ static void two_parts_run(void)
     cr_assert_eq(fetched(UINT64_MAX), -1, "untrained weights are no result");
     cr_assert(run_begin(&market, SECOND, &twin));
     run_deliver(&market, &twin);
-    cr_assert(run_begin(&market, FIRST, &first), "%.*s", (int)job_info().text.size_bytes,
-              job_info().text.data);
+    cr_assert(run_begin(&market, FIRST, &first));
     part_deliver(&first);
     cr_assert(job_info().stored_steps == 2 * PART && job_info().withheld_steps == PART);
 }
@@ -168,6 +167,7 @@ Test(withheld, a_job_that_was_submitted_without_twins_keeps_its_terms)
     cr_assert(run_begin(&market, FIRST, &first));
     part_deliver(&first);
     gm_desk_twins = true;
+    market.story.desk.lab_count--; /* The request is repeated under its first id. */
     gm_desk_submit(&market.story.desk, &market.story.lab, market.story.job);
     cr_assert_eq(job_info().twins, 0);
     cr_assert_eq(fetched(UINT64_MAX), PART);

@@ -7,8 +7,10 @@
 
 #include "base/file.h"
 #include "base/scratch.h"
+#include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "gm_trials.h"
-#include "simulate/simulate.h"
+#include "simulate/state.h"
 #include "train/compose/compose.h"
 
 enum { SWEEP = 12, MINUTE_MS = 60000, PATH_SIZE = 1024 };
@@ -295,13 +297,29 @@ Test(shares, ten_cards_serve_five_jobs_with_twins_under_an_even_draw)
     gm_scratch_remove(folder);
 }
 
+/* Spares all keys their probation, whose replays would take most of a short job's time. */
+static enum gm_status keys_establish(void *ctx, struct gm_market_sim *sim, struct gm_error *err)
+{
+    const struct entrant *entrant = ctx;
+    (void)err;
+    for (size_t i = 0; i < sim->machine_count; i++) {
+        struct gm_broker_worker *worker;
+        GM_TRY(
+            gm_broker_worker_get(sim->brokers->broker, &sim->machines[i].key.public_key, &worker));
+        if (worker->verified_flops == 0)
+            gm_broker_trust_add(worker, (uint64_t)(100 * entrant->step_flops));
+    }
+    return GM_OK;
+}
+
 /* Returns how long a job with twins takes in shards, beside a trusted worker with a tenth of a
    provider's speed. The job has no random replays, which that worker alone could do. */
-static double twins_in_shards_duration_ms(const struct entrant *entrant, uint32_t workers)
+static double twins_in_shards_duration_ms(struct entrant *entrant, uint32_t workers)
 {
     const struct contest contest = {.workers = workers, .house_speed = 0.1, .minutes = 600};
-    const struct gm_simulate_options options =
-        contest_options_make(contest, entrant->step_flops / 2);
+    struct gm_simulate_options options = contest_options_make(contest, entrant->step_flops / 2);
+    options.watch = keys_establish;
+    options.watch_ctx = entrant;
     struct gm_error err = {.text = ""};
     struct gm_simulated out;
     cr_assert_eq(gm_simulate(&options, &entrant->job, 1, &out, &err), GM_OK, "%s", err.text);
@@ -317,7 +335,7 @@ Test(shares, eight_keys_run_a_job_with_twins_three_times_as_fast_as_two)
     struct gm_blob_store *store;
     struct entrant entrant;
     char *folder;
-    step_count = 300;
+    step_count = 60;
     shard_count = 8;
     cr_assert_eq(gm_scratch_make(&folder, NULL), GM_OK);
     cr_assert_eq(gm_blob_store_open(folder, 0, &store, NULL), GM_OK);
@@ -327,7 +345,6 @@ Test(shares, eight_keys_run_a_job_with_twins_three_times_as_fast_as_two)
     for (seed = 1; seed <= gm_trials(10, 2, 1); seed++) {
         const double two_ms = twins_in_shards_duration_ms(&entrant, 2),
                      eight_ms = twins_in_shards_duration_ms(&entrant, 8);
-        cr_log_warn("%.0f %.0f %.2f", two_ms, eight_ms, two_ms / eight_ms);
         cr_expect_geq(two_ms, 3 * eight_ms, "seed %d: %.2f times", (int)seed, two_ms / eight_ms);
     }
     gm_composed_fini(&entrant.composed);

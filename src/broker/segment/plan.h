@@ -29,4 +29,9 @@ bool gm_broker_segment_should_end(const struct gm_broker *broker, const struct g
 bool gm_broker_has_room_for_segment(const struct gm_broker *broker,
                                     const struct gm_broker_job *job);
 
+/* Whether a faster slot should take over the job. A new key may do so only if the operator has
+   admitted it, and only while the job's segments succeed. */
+bool gm_broker_has_faster_slot(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_segment *segment, uint32_t slot);
+
 #endif
