@@ -16,7 +16,7 @@ from ._library import Handle, Listener, Record, StrPath, call, logger, options, 
 from ._progress import Callback, Progress
 
 TRAIN_OPTIONS = (
-    *("keep_checkpoints", "merge", "half", "overwrite", "profile_out", "ssh"),
+    *("keep_checkpoints", "merge", "half", "overwrite", "profile_out", "ssh", "vouch"),
     *_batch.OPTIONS,
     *_job.DEVICE_OPTIONS,
 )
@@ -97,7 +97,8 @@ def train(
     with type hints and a docstring, over several turns.
 
     `ssh` names a host, or a list of hosts, that train instead of this machine. Reward functions
-    still run here, and after an interruption the same call goes on.
+    still run here, and after an interruption the same call goes on. Two hosts compute every step,
+    unless `vouch=True` says that you trust them, so a single host needs that.
 
     With `for_`, `until` or `grace`, the run saves its state in time, or on SIGTERM or SIGUSR1, and
     raises an `Error` whose status is "PREEMPTED". The same call then continues it.

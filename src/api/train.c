@@ -16,6 +16,8 @@ static enum gm_status train_run(struct gm_call *call, void *ctx, struct gm_error
         return gm_error_set(err, GM_USAGE, "train needs a job file");
     if (gm_args_has(&call->args, "--ssh"))
         return gm_train_over_ssh(call, job_path, err);
+    if (gm_args_has(&call->args, "--vouch"))
+        return gm_error_set(err, GM_USAGE, "--vouch needs the hosts of --ssh");
     if (gm_args_has(&call->args, "--sweep"))
         return gm_sweep_run_locally(call, job_path, err);
     const struct gm_job_source job = gm_args_job(&call->args, job_path);

@@ -1,4 +1,4 @@
-/* The --ssh option of the subcommands that use other machines over SSH. */
+/* The options of the subcommands that use other machines over SSH. */
 #ifndef GM_CALL_SSH_OPTION_H
 #define GM_CALL_SSH_OPTION_H
 
@@ -9,6 +9,10 @@
      "~/.ssh/config, or a provider's whole ssh command in quotes, and the option may be given "    \
      "several times",                                                                              \
      NULL}
+#define GM_VOUCH_OPTION                                                                            \
+    {"--vouch", NULL,                                                                              \
+     "vouch for the hosts of --ssh, so that no second host has to repeat their steps; that is "    \
+     "remembered for each host", NULL}
 /* clang-format on */
 
 #endif

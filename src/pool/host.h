@@ -27,6 +27,7 @@ struct gm_host {
     char key_path[GM_PATH_MAX];
     pthread_t thread;
     bool has_thread;
+    bool is_vouched; /* This is set before the host's thread starts. */
 
     /* The host's thread writes these members. Other threads may read them once `phase` has advanced
        past GM_HOST_CHECKING. */

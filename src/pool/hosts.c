@@ -18,10 +18,13 @@ enum {
     ARRIVAL_POLL_MS = 100,
     BAN_POLL_MS = 1000,
     STRAGGLERS_MS = 10000,
-    LATE_MS = 60000
+    LATE_MS = 60000,
+    SILENT_MS = 3000,
+    LONE_MS = 5000
 };
 
-#define GROUP "ssh-hosts" /* This group marks the hosts' keys among a pool's members. */
+#define GROUP       "ssh-hosts" /* This group marks the hosts' keys among a pool's members. */
+#define LONE_REMEDY "name another second host, or add --vouch if you trust this one"
 
 void gm_host_log(const struct gm_host *host, enum gm_log_level level, const char *format, ...)
 {
@@ -291,9 +294,39 @@ static enum gm_status members_bans_sync_and_prune(struct gm_hosts *hosts, const 
     return GM_OK;
 }
 
+enum gm_status gm_hosts_vouched_find(struct gm_hosts *hosts, gradmill_broker *broker,
+                                     struct gm_error *err)
+{
+    hosts->broker = broker;
+    hosts->watch_context = gradmill_context_new(NULL, NULL);
+    if (hosts->watch_context == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    GM_TRY(broker_members_request(hosts, "list", NULL, NULL, err));
+    const json_t *rows =
+        json_object_get(gradmill_context_result(hosts->watch_context)->object, "rows");
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const gradmill_record row = {.object = json_array_get(rows, i)};
+        struct gm_host *host = host_with_key(hosts, gradmill_record_text(&row, "key"));
+        if (host != NULL)
+            host->is_vouched = gradmill_record_number(&row, "vouched") == 1;
+    }
+    for (struct gm_host *host = hosts->all; host < hosts->all + hosts->config.count; host++) {
+        if (host->is_vouched && !hosts->config.vouches)
+            gm_host_log(host, GM_LOG_INFO, "you have vouched for it before");
+        host->is_vouched |= hosts->config.vouches;
+    }
+    return GM_OK;
+}
+
+bool gm_hosts_is_vouched(const struct gm_hosts *hosts, size_t index)
+{
+    return hosts->all[index].is_vouched;
+}
+
 static enum gm_status keys_admit(struct gm_hosts *hosts, struct gm_error *err)
 {
-    static const char *const traits[] = {"role=worker", "group=" GROUP, NULL};
+    const char *const traits[] = {"role=worker", "group=" GROUP,
+                                  hosts->config.vouches ? "vouch" : NULL, NULL};
     char key[GM_KEY_HEX_SIZE];
     GM_TRY(broker_members_request(hosts, "list", NULL, NULL, err));
     json_t *listing = json_incref(gradmill_context_result(hosts->watch_context)->object);
@@ -331,10 +364,55 @@ static bool worker_states_poll(struct gm_hosts *hosts, gradmill_context *context
     return awaits;
 }
 
+static bool host_is_lost_or_banned(const struct gm_host *host)
+{
+    return atomic_load(&host->banned) || atomic_load(&host->phase) == GM_HOST_LOST;
+}
+
+/* Returns how many of the needed hosts this one stands for. */
+static size_t host_worth(const struct gm_host *host)
+{
+    return host_is_lost_or_banned(host) ? 0 : host->is_vouched ? host->hosts->needed : 1;
+}
+
+/* Returns the only host that still answers, if its steps need a second one. */
+static const struct gm_host *lone_host_find(const struct gm_hosts *hosts, uint64_t now_ms)
+{
+    const struct gm_host *last = NULL;
+    size_t worth = 0;
+    for (const struct gm_host *host = hosts->all; host < hosts->all + hosts->config.count; host++) {
+        const bool is_silent =
+            atomic_load(&host->arrived) && atomic_load(&host->heard_ms) + SILENT_MS < now_ms;
+        if (!is_silent && !host_is_lost_or_banned(host)) {
+            worth += host_worth(host);
+            last = host;
+        }
+    }
+    return worth < hosts->needed ? last : NULL;
+}
+
+/* A host that cannot be reached is tried for any time, so the user is told how to go on without it.
+   `due_ms` is 0 while no host is alone, and UINT64_MAX after the warning. */
+static void lone_host_warn(const struct gm_hosts *hosts, uint64_t *due_ms)
+{
+    const uint64_t now_ms = gm_clock_monotonic_ms();
+    const struct gm_host *lone = lone_host_find(hosts, now_ms);
+    if (lone == NULL || *due_ms == 0) {
+        *due_ms = lone == NULL ? 0 : now_ms + LONE_MS;
+    } else if (now_ms >= *due_ms) {
+        *due_ms = UINT64_MAX;
+        gm_host_log(
+            lone, GM_LOG_WARN,
+            "no other host answers, so nobody confirms its steps. If none comes back, press "
+            "Ctrl-C, repeat the command without the lost host, and " LONE_REMEDY);
+    }
+}
+
 static void *watcher_main(void *arg)
 {
     struct gm_hosts *hosts = arg;
     struct gm_error err;
+    uint64_t lone_due_ms = 0;
     for (uint64_t due_ms = 0; !atomic_load(&hosts->ending); gm_clock_wait_ms(NAP_MS)) {
         if (gm_clock_monotonic_ms() >= due_ms) {
             const bool awaits = worker_states_poll(hosts, hosts->watch_context);
@@ -342,42 +420,41 @@ static void *watcher_main(void *arg)
         }
         if (gm_hosts_enough_check(hosts, &err) != GM_OK)
             gradmill_context_cancel(hosts->dependent);
+        else
+            lone_host_warn(hosts, &lone_due_ms);
     }
     return NULL;
 }
 
-enum gm_status gm_hosts_serve(struct gm_hosts *hosts, gradmill_broker *broker, size_t needed,
-                              gradmill_context *dependent, struct gm_error *err)
+enum gm_status gm_hosts_serve(struct gm_hosts *hosts, size_t needed, gradmill_context *dependent,
+                              struct gm_error *err)
 {
-    hosts->broker = broker;
     hosts->needed = needed;
     hosts->dependent = dependent;
-    hosts->watch_context = gradmill_context_new(NULL, NULL);
-    if (hosts->watch_context == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     GM_TRY(keys_admit(hosts, err));
     atomic_store(&hosts->serving, true);
     hosts->has_watcher = pthread_create(&hosts->watcher, NULL, watcher_main, hosts) == 0;
     return hosts->has_watcher ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
 }
 
-static bool host_is_lost_or_banned(const struct gm_host *host)
-{
-    return atomic_load(&host->banned) || atomic_load(&host->phase) == GM_HOST_LOST;
-}
-
 enum gm_status gm_hosts_enough_check(const struct gm_hosts *hosts, struct gm_error *err)
 {
-    const struct gm_host *worst = NULL;
-    size_t left = hosts->config.count;
+    const struct gm_host *worst = NULL, *kept = NULL;
+    size_t left = 0;
     for (const struct gm_host *host = hosts->all; host < hosts->all + hosts->config.count; host++) {
+        left += host_worth(host);
         if (!host_is_lost_or_banned(host))
-            continue;
-        left--;
-        if (worst == NULL || atomic_load(&host->banned))
+            kept = host;
+        else if (worst == NULL || atomic_load(&host->banned))
             worst = host;
     }
-    return left >= hosts->needed || worst == NULL ? GM_OK : host_failure_get(worst, err);
+    if (left >= hosts->needed || worst == NULL)
+        return GM_OK;
+    const enum gm_status status = host_failure_get(worst, err);
+    if (kept != NULL)
+        gm_text_append(err->text, sizeof err->text, "; only %s is left: " LONE_REMEDY,
+                       kept->remote.link.name);
+    return status;
 }
 
 enum gm_status gm_hosts_bans_check(struct gm_hosts *hosts, gradmill_context *context,
@@ -408,13 +485,15 @@ enum gm_status gm_hosts_workers_await(struct gm_hosts *hosts, struct gm_error *e
 {
     uint64_t late_ms = gm_clock_monotonic_ms() + LATE_MS;
     for (uint64_t due_ms = UINT64_MAX; gm_clock_monotonic_ms() < due_ms;) {
-        size_t arrived = 0, lost = 0;
+        size_t arrived = 0, awaited = 0;
         GM_TRY(gm_hosts_enough_check(hosts, err));
         for (const struct gm_host *h = hosts->all; h < hosts->all + hosts->config.count; h++) {
-            lost += host_is_lost_or_banned(h);
-            arrived += !host_is_lost_or_banned(h) && atomic_load(&h->arrived);
+            if (atomic_load(&h->arrived))
+                arrived += host_worth(h);
+            else
+                awaited += !host_is_lost_or_banned(h);
         }
-        if (arrived >= hosts->needed && arrived + lost == hosts->config.count)
+        if (arrived >= hosts->needed && awaited == 0)
             break;
         if (arrived >= hosts->needed && due_ms == UINT64_MAX)
             due_ms = gm_clock_monotonic_ms() + STRAGGLERS_MS;

@@ -2,8 +2,8 @@
    reaches the pool's broker through a reverse tunnel. A thread for each host restores the tunnel
    and the worker when they fail.
 
-   One thread, which must outlive the hosts, makes the calls in this order: open, check, serve,
-   await and close. It may skip ahead to close at any point. */
+   One thread, which must outlive the hosts, makes the calls in this order: open, vouch, check,
+   serve, await and close. It may skip ahead to close at any point. */
 #ifndef GM_POOL_HOSTS_H
 #define GM_POOL_HOSTS_H
 
@@ -37,6 +37,7 @@ struct gm_hosts_config {
     /* The pool's folder stores the hosts' keys. It is NULL if the hosts are only inspected. */
     const char *folder;
     bool tolerant;   /* A host that fails at the start is reported, but is not a fatal error. */
+    bool vouches;    /* The user vouches for all of these hosts. */
     const char *hub; /* This is the value of the workers' --hub, and may be NULL. */
     char devices[GM_HOST_DEVICES_CHARS]; /* the values of --device, with commas between them */
     const char *threads;                 /* the value of --threads; may be NULL */
@@ -77,6 +78,11 @@ void gm_hosts_device_add(struct gm_hosts_config *config, const char *names);
    failure. */
 enum gm_status gm_hosts_open(const struct gm_hosts_config *config, struct gm_hosts **out,
                              struct gm_error *err) GM_MUST_USE;
+/* Finds out which hosts are vouched for, by the config or by an earlier command at this broker.
+   `broker` must have the operator's key, and outlive the hosts' threads. */
+enum gm_status gm_hosts_vouched_find(struct gm_hosts *hosts, gradmill_broker *broker,
+                                     struct gm_error *err) GM_MUST_USE;
+bool gm_hosts_is_vouched(const struct gm_hosts *hosts, size_t index);
 /* Opens the tunnels to the broker of this join line (NULL: none), installs the program, and checks
    the hosts' devices and disks. Nothing larger than the program is transferred. */
 enum gm_status gm_hosts_check(struct gm_hosts *hosts, const char *line,
@@ -87,11 +93,11 @@ enum gm_status gm_hosts_disks_check(const struct gm_hosts *hosts, const struct g
                                     struct gm_error *err) GM_MUST_USE;
 
 /* Admits the hosts' keys at the broker, removes those of earlier hosts, and starts the workers.
-   `broker` must have the operator's key. When fewer than `needed` hosts are left, `dependent`
+   When fewer than `needed` hosts are left and none of them is vouched for, `dependent`
    (which may be NULL) is cancelled. With a `needed` of 0, the pool keeps retrying every host that
    is not banned. */
-enum gm_status gm_hosts_serve(struct gm_hosts *hosts, gradmill_broker *broker, size_t needed,
-                              gradmill_context *dependent, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_hosts_serve(struct gm_hosts *hosts, size_t needed, gradmill_context *dependent,
+                              struct gm_error *err) GM_MUST_USE;
 /* Waits until the needed workers have joined the broker, and gives the others some seconds more. */
 enum gm_status gm_hosts_workers_await(struct gm_hosts *hosts, struct gm_error *err) GM_MUST_USE;
 /* Fails if too few hosts are left, with the reason why one was given up. A ban is reported in

@@ -149,12 +149,13 @@ static void option_change_record(struct gm_pool *pool, const struct gm_option *o
                        gm_pool_option(pool, option->name, "its default"), value);
 }
 
+/* The broker remembers --vouch for each host's key, so that it never passes to a later host. */
 static enum gm_status option_remember(struct gm_pool *pool, const struct gm_args *args,
                                       const struct gm_option *option, struct gm_error *err)
 {
     const char *value;
     if (gm_args_given(args, option->name) == NULL ||
-        gm_text_word_find("--dir --json", option->name) != NULL)
+        gm_text_word_find("--dir --json --vouch", option->name) != NULL)
         return GM_OK;
     json_t *values = json_array();
     int failed = 0;

@@ -19,7 +19,9 @@ struct gm_pool {
     json_t *record; /* This is the content of up.json, and owns the next two members. */
     /* Each option's name maps to the list of its values, which is empty for a flag. */
     json_t *options;
-    json_t *invitations; /* Each role maps to the id and the join line of its latest invitation. */
+    /* "worker", "vouched_worker" and "buyer" map to the id and the join line of the latest such
+       invitation. */
+    json_t *invitations;
     struct gm_file *lock;
     /* This text says what this run changes about an existing pool or broker. */
     char changes[GM_ERROR_TEXT_SIZE];

@@ -133,8 +133,11 @@ enum gm_status gm_private_pool_open(struct gm_private_pool *pool, struct gm_call
                                     struct gm_error *err)
 {
     GM_TRY(pool_contexts_and_folder_open(pool, call, folder, err));
-    struct gm_hosts_config config = {
-        .folder = pool->pool.keys, .need = *need, .log = &pool->log, .stop = call->cancelled};
+    struct gm_hosts_config config = {.folder = pool->pool.keys,
+                                     .vouches = gm_args_has(&call->args, "--vouch"),
+                                     .need = *need,
+                                     .log = &pool->log,
+                                     .stop = call->cancelled};
     gm_hosts_config_from_args(&config, &call->args);
     GM_TRY(gm_hosts_open(&config, &pool->hosts, err));
     for (size_t i = 0; i < config.count; i++)
@@ -142,7 +145,7 @@ enum gm_status gm_private_pool_open(struct gm_private_pool *pool, struct gm_call
             pool->pool.keys,
             gm_ssh_argument_make_absolute(config.names[i], (char[GM_SSH_TEXT_CHARS]){0}), err));
     GM_TRY(broker_start(pool, err));
-    return gm_hosts_check(pool->hosts, pool->processes.line, err);
+    return gm_hosts_vouched_find(pool->hosts, pool->broker, err);
 }
 
 enum gm_status gm_private_pool_status_convert(struct gm_private_pool *pool, gradmill_status status,

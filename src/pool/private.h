@@ -38,8 +38,8 @@ struct gm_private_pool {
 enum gm_status gm_hosts_survey(struct gm_call *call, struct gm_host_devices *out, size_t *count,
                                struct gm_error *err) GM_MUST_USE;
 
-/* Logs in to the hosts, starts or resumes the broker in `folder`, and checks the hosts. Call
-   gm_private_pool_close even after a failure. */
+/* Logs in to the hosts, and starts or resumes the broker in `folder`. The hosts get nothing before
+   gm_hosts_check. Call gm_private_pool_close even after a failure. */
 enum gm_status gm_private_pool_open(struct gm_private_pool *pool, struct gm_call *call,
                                     const char *folder, const struct gm_host_need *need,
                                     struct gm_error *err) GM_MUST_USE;

@@ -228,6 +228,7 @@ enum gm_status gm_pool_hosts_open(struct gm_pool_processes *processes, const str
     struct gm_hosts_config config = {.count = gm_u64_min(json_array_size(names), GM_HOSTS_MAX),
                                      .folder = pool->folder,
                                      .tolerant = gm_args_given(args, "--ssh") == NULL,
+                                     .vouches = gm_args_has(args, "--vouch"),
                                      .hub = gm_pool_option(pool, "--hub", gm_hosts_hub_url()),
                                      .threads = gm_pool_option(pool, "--threads", NULL),
                                      .log = processes->log,
@@ -237,6 +238,10 @@ enum gm_status gm_pool_hosts_open(struct gm_pool_processes *processes, const str
         gm_hosts_device_add(&config, json_string_value(json_array_get(devices, i)));
     for (size_t i = 0; i < config.count; i++)
         config.names[i] = json_string_value(json_array_get(names, i));
+    if (config.vouches && config.count == 0)
+        return gm_error_set(err, GM_USAGE,
+                            "--vouch needs the hosts of --ssh; other machines are vouched for by "
+                            "their invitation, or with gradmill members set KEY --vouch");
     return config.count > 0 ? gm_hosts_open(&config, &processes->hosts, err) : GM_OK;
 }
 

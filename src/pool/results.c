@@ -174,6 +174,25 @@ static enum gm_status kept_weights_fetch(const struct gm_pool_results *results, 
     return is_fed ? GM_OK : gm_pool_checkpoints_fetch(results, job, every, kept, err);
 }
 
+static void withheld_steps_warn(const struct gm_pool_results *results, const char *job,
+                                bool has_weights)
+{
+    struct gm_private_pool *pool = results->pool;
+    if (gm_job_status_call(pool->context, pool->broker, job) != GRADMILL_OK)
+        return;
+    const unsigned long long withheld =
+        json_count_get(last_call_result_json(results), "withheld_steps");
+    if (withheld > 0 && has_weights)
+        gm_call_log(
+            pool->call, GM_LOG_WARN,
+            "the weights in %s lack the last %llu steps, which no second host has confirmed", job,
+            withheld);
+    else if (withheld > 0)
+        gm_call_log(pool->call, GM_LOG_WARN,
+                    "%s gets no weights, because no second host has confirmed any that are stored",
+                    job);
+}
+
 /* Skips a job that the pool does not know, because it ended in an earlier pool or was never
    submitted. */
 static enum gm_status job_fetch(const struct gm_pool_results *results, const char *job,
@@ -183,11 +202,15 @@ static enum gm_status job_fetch(const struct gm_pool_results *results, const cha
     if (!gm_job_of_folder(job, (uint8_t[GM_ID_BYTES]){0}))
         return GM_OK;
     const gradmill_status asked = gm_job_checkpoints_call(pool->context, pool->broker, job);
-    if (asked == GRADMILL_NOT_FOUND)
+    if (asked == GRADMILL_NOT_FOUND) {
+        withheld_steps_warn(results, job, false);
         return GM_OK;
+    }
     GM_TRY(gm_private_pool_status_convert(pool, asked, err));
     json_t *kept = json_incref(last_call_result_json(results));
     const enum gm_status status = kept_weights_fetch(results, job, kept, is_over, err);
+    if (status == GM_OK)
+        withheld_steps_warn(results, job, json_count_get(kept, "step") != 0);
     json_decref(kept);
     return status;
 }

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "buyer/buyer.h"
 #include "buyer/calls.h"
+#include "buyer/job_json.h"
 #include "buyer/options.h"
 #include "call/option_list.h"
 #include "model/private_folder.h"
@@ -28,10 +29,12 @@ struct run {
     const char *job_path, *out;
     char folder[GM_PATH_MAX]; /* The pool's folder holds the job until it is done. */
     size_t host_count;
+    size_t hosts_needed; /* One host that is vouched for stands for this many. */
     bool is_sweep, is_quote;
-    bool has_ended;  /* Nothing is left to continue, although a job may have failed. */
-    bool is_foreign; /* The folder has a job with other settings, which must be left alone. */
-    bool is_new;     /* The output folder had no pool before this run. */
+    bool has_ended;    /* Nothing is left to continue, although a job may have failed. */
+    bool is_foreign;   /* The folder has a job with other settings, which must be left alone. */
+    bool is_new;       /* The output folder had no pool before this run. */
+    bool is_continued; /* It had one, and this is no dry run. */
     /* The folder has a sweep that had ended, and this run has restored its submission files. */
     bool is_revived;
     bool has_submitted;
@@ -63,7 +66,7 @@ static bool has_file(const char *folder, const char *name)
 static enum gm_status options_check(const struct gm_args *args, struct gm_error *err)
 {
     static const char usable[] =
-        "--out --set --ssh --sweep --dry-run --merge --half --device --threads";
+        "--out --set --ssh --vouch --resume --sweep --dry-run --merge --half --device --threads";
     for (size_t i = 0; i < args->repeat_count; i++) {
         const char *name = args->repeats[i].name;
         if (gm_args_has(args, "--sweep") && gm_text_word_find("--merge --half", name) != NULL)
@@ -74,8 +77,7 @@ static enum gm_status options_check(const struct gm_args *args, struct gm_error 
         if (gm_text_word_find(usable, name) != NULL)
             continue;
         const char *why =
-            strcmp(name, "--resume") == 0      ? "the same command continues a job without it"
-            : strcmp(name, "--overwrite") == 0 ? "remove the folder of --out, or name another"
+            strcmp(name, "--overwrite") == 0 ? "remove the folder of --out, or name another"
             : gm_text_word_find("--for --until --grace", name) != NULL
                 ? "the hosts' last upload has no time limit; SIGUSR1 stops the run with exit code "
                   "75"
@@ -111,11 +113,15 @@ static enum gm_status out_folder_check(struct run *run, struct gm_error *err)
         return gm_error_set(err, GM_USAGE, "--out: the path is too long");
     const char *content = out_folder_conflict(run);
     run->is_new = !gm_train_ssh_pool_find(run->out, run->folder);
+    run->is_continued = !run->is_new;
     if (run->is_new && has_file(run->out, GM_SUBMISSION_FILE))
         GM_TRY(gm_private_folder_check(run->out, err));
     if (content != NULL)
         return gm_error_set(err, GM_EXISTS, "%s has %s already: name another --out", run->out,
                             content);
+    if (run->is_new && gm_args_has(&run->call->args, "--resume"))
+        return gm_error_set(err, GM_NOT_FOUND, "--resume: %s has no unfinished run over SSH",
+                            run->out);
     if (run->is_new) {
         GM_TRY(gm_private_folder_make(run->out, run->folder, err));
         gm_text_append(run->folder, sizeof run->folder, "/pool");
@@ -123,30 +129,71 @@ static enum gm_status out_folder_check(struct run *run, struct gm_error *err)
     return GM_OK;
 }
 
-static size_t replicated_jobs_count(const struct run *run)
+/* ---- who confirms the steps ---- */
+
+static const char *job_folder_path(const struct run *run, const struct gm_job_needs *job,
+                                   char out[static GM_PATH_MAX])
 {
-    size_t count = 0;
+    out[0] = '\0';
+    gm_text_append(out, GM_PATH_MAX, "%s%s%s", run->out, run->is_sweep ? "/" : "", job->name);
+    return out;
+}
+
+static enum gm_status submitted_twins_report(struct gm_buyer *buyer, struct gm_error *err)
+{
+    struct gm_job_view view;
+    uint8_t id[GM_ID_BYTES];
+    GM_TRY(gm_buyer_job_find(buyer, GM_JOB_ONLY, id, err));
+    GM_TRY(gm_job_view_get(&buyer->market, id, &view, err));
+    return gm_call_result(buyer->call, json_pack("{s:b}", "twins", view.twins), err);
+}
+
+/* A job that was submitted keeps its terms, which an earlier release chose otherwise. */
+static bool job_has_twins(const struct run *run, const struct gm_job_needs *job)
+{
+    char folder[GM_PATH_MAX];
+    if (run->is_continued && has_file(job_folder_path(run, job, folder), GM_SUBMISSION_FILE) &&
+        gm_buyer_run(run->pool.context, run->pool.broker, "status", NULL, NULL, folder,
+                     submitted_twins_report) == GRADMILL_OK)
+        return json_is_true(json_object_get(last_call_result_json(run), "twins"));
+    return job->has_twins;
+}
+
+static bool host_is_vouched(const struct run *run, size_t index)
+{
+    return run->pool.hosts != NULL ? gm_hosts_is_vouched(run->pool.hosts, index)
+                                   : gm_args_has(&run->call->args, "--vouch");
+}
+
+/* The result names the host, so that a caller who can ask the user may try again with --vouch. */
+static enum gm_status lone_host_refuse(const struct run *run, struct gm_error *err)
+{
+    const char *name = gm_args_given(&run->call->args, "--ssh");
+    GM_TRY(
+        gm_call_result(run->call, json_pack("{s:o}", "unvouched_host", gm_text_json(name)), err));
+    return gm_error_set(
+        err, GM_USAGE,
+        "a single host could forge the weights: add --vouch if you trust it, or a "
+        "second --ssh of another owner to repeat every step%s",
+        run->is_continued ? "" : ", or --set verify.replicate=0 to accept spot checks alone");
+}
+
+/* Decides how many hosts the jobs need. For a continued run, the pool's broker must be running. */
+static enum gm_status confirmation_check(struct run *run, struct gm_error *err)
+{
+    size_t with_twins = 0, vouched = 0;
     for (size_t i = 0; i < run->needs.count; i++)
-        count += run->needs.jobs[i].has_twins;
-    return count;
-}
-
-static size_t hosts_needed(const struct run *run)
-{
-    return replicated_jobs_count(run) > 0 ? 2 : 1;
-}
-
-static enum gm_status replication_check(const struct run *run, struct gm_error *err)
-{
-    if (run->host_count < hosts_needed(run))
-        return gm_error_set(err, GM_USAGE,
-                            "twins need two hosts: add another --ssh, or --set verify.replicate=0");
-    if (replicated_jobs_count(run) < run->needs.count)
+        with_twins += job_has_twins(run, &run->needs.jobs[i]);
+    for (size_t i = 0; i < run->host_count; i++)
+        vouched += host_is_vouched(run, i);
+    run->hosts_needed = with_twins > 0 ? 2 : 1;
+    if (vouched == 0 && run->host_count < run->hosts_needed)
+        return lone_host_refuse(run, err);
+    if (vouched < run->host_count && with_twins < run->needs.count)
         gm_call_log(run->call, GM_LOG_WARN,
-                    "%s only audited, which deters skipping work but rarely finds a forgery; with "
-                    "%s--set verify.replicate=1, each step is computed on two hosts",
-                    run->host_count == 1 ? "a single host is" : "the hosts are",
-                    run->host_count == 1 ? "a second --ssh and " : "");
+                    "without twins, %s only audited, which deters skipping work but rarely finds a "
+                    "forgery",
+                    run->host_count == 1 ? "the host is" : "the hosts are");
     return GM_OK;
 }
 
@@ -171,13 +218,13 @@ static enum gm_status memory_check(const struct run *run, struct gm_error *err)
     for (size_t at = 0; (name = gm_args_next(&run->call->args, "--ssh", &at)) != NULL; index++) {
         const struct gm_host_devices *devices = gm_hosts_devices(run->pool.hosts, index);
         if (jobs_fit(&run->needs, devices))
-            fitting++;
+            fitting += host_is_vouched(run, index) ? run->hosts_needed : 1;
         else
             gm_call_log(run->call, GM_LOG_WARN, "%s: %s job does not fit the %s of its %s", name,
                         run->is_sweep ? "a" : "the", gm_text_from_size(size, devices->memory_bytes),
                         devices->name);
     }
-    return fitting >= hosts_needed(run)
+    return fitting >= run->hosts_needed
                ? GM_OK
                : gm_error_set(err, GM_LIMIT,
                               "too few hosts have the memory for this job; gradmill init --ssh "
@@ -211,10 +258,15 @@ static enum gm_status hosts_prepare(struct run *run, struct gm_error *err)
     if (run->is_quote) /* A dry run makes the same checks, but no host downloads the base model. */
         need.base.name[0] = '\0';
     gm_text_append(planned, sizeof planned, "%s/pool", out != NULL ? out : ".");
+    if (!run->is_continued)
+        GM_TRY(confirmation_check(run, err));
     GM_TRY(gm_private_pool_open(pool, run->call, run->folder, &need, err));
+    if (run->is_continued)
+        GM_TRY(confirmation_check(run, err));
+    GM_TRY(gm_hosts_check(pool->hosts, pool->processes.line, err));
     GM_TRY(gm_run_needs_disks_check(&run->needs, run->is_quote ? planned : pool->pool.folder, err));
     GM_TRY(memory_check(run, err));
-    GM_TRY(gm_hosts_serve(pool->hosts, pool->broker, hosts_needed(run), pool->context, err));
+    GM_TRY(gm_hosts_serve(pool->hosts, run->hosts_needed, pool->context, err));
     for (size_t i = 0; i < run->needs.count; i++) {
         if (run->needs.jobs[i].lacks_base)
             GM_TRY(base_model_pull(run, &run->needs.jobs[i], err));
@@ -270,14 +322,6 @@ static enum gm_status diverged_job_weights_fetch(struct run *run, const struct g
     const enum gm_status status = best_and_checkpoints_fetch(run, needs, job, last, err);
     json_decref(last);
     return status;
-}
-
-static const char *job_folder_path(const struct run *run, const struct gm_job_needs *job,
-                                   char out[static GM_PATH_MAX])
-{
-    out[0] = '\0';
-    gm_text_append(out, GM_PATH_MAX, "%s%s%s", run->out, run->is_sweep ? "/" : "", job->name);
-    return out;
 }
 
 /* Recomputes the steps that are disputed, or doubtful because their host was banned. A continued
@@ -387,7 +431,6 @@ static enum gm_status job_run(struct run *run, struct gm_error *err)
             gm_pool_submissions_move(run->out, GM_SUBMISSION_ENDED, GM_SUBMISSION_FILE);
         GM_TRY(gm_pool_sweep_check(run->call, run->job_path, run->out, err));
     }
-    GM_TRY(replication_check(run, err));
     GM_TRY(hosts_prepare(run, err));
     if (!run->is_quote)
         GM_TRY(doubtful_steps_recompute(run, err));
@@ -425,6 +468,10 @@ static void unfinished_weights_write(struct run *run)
         gm_call_log(run->call, GM_LOG_WARN,
                     "not all weights are written (%s); gradmill fetch %s tries again", why.text,
                     run->out);
+    else if (json_array_size(run->results.written) == 0 && !run->needs.jobs[0].only_answers &&
+             !gm_pool_has_model(run->out))
+        gm_call_log(run->call, GM_LOG_INFO,
+                    "no weights are written, since none are confirmed or vouched for yet");
     for (size_t i = 0; i < json_array_size(run->results.written); i++)
         gm_call_log(run->call, GM_LOG_INFO, "wrote %s",
                     json_string_value(json_array_get(run->results.written, i)));

@@ -21,7 +21,7 @@ for name in libsodium libnng libhwloc libsqlite3 libjansson libcbor libyaml libc
     done
 done
 host_boot bare
-laptop train job.json --ssh bare --out model
+laptop train job.json --vouch --ssh bare --out model
 has_trained model job
 says 'uploading this version'
 says 'untrusted key'

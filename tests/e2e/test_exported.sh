@@ -23,8 +23,8 @@ sed 's/"\([a-z_]*\.\(json\|npy\|safetensors\)\)"/"export\/\1"/' export/job.json 
 train_alone job
 
 start up up --listen "$address"
-until_true grep -q 'verify.replicate=1' up.log
-start member worker --join "$(grep ' invitation .* gradmill worker' up.log | cut -d "'" -f 2)" --dir member
+until_true grep -q 'gradmill submit' up.log
+start member worker --join "$(grep ' invitation .* gradmill worker' up.log | tail -n 1 | cut -d "'" -f 2)" --dir member
 until_true grep -q 'no task' member.log
 ends 0 "params  *$alone" "$gradmill" submit export/job.json --out pooled
 grep -q 'Less than 0.1 % of the work is beyond the reach of audits' pooled/README.md ||
@@ -60,5 +60,6 @@ finish TERM broker
 broker_start --segments always --segment-time 100ms
 worker_start house --no-segments
 worker_start a
+operate members add "$(key_hex a)" --vouch >/dev/null || fail "the only worker is not vouched for"
 job_until job grep -q ': ran [0-9]* step' a.log
 [ "$(job_number rejected)" -eq 0 ] || fail "an honest segment was rejected"

@@ -27,7 +27,7 @@ pool_start() { # OPTIONS
     # Audits are off, because their evidence is stored among the blobs and can be half the size of
     # this tiny base model, which would upset the count of copies.
     start up up --dir pool --listen "tcp://127.0.0.1:$port" --segments always --audit-samples 0 "$@"
-    until_true grep -q verify.replicate up.log
+    until_true grep -q 'gradmill submit' up.log
 }
 submit() { # SAID OPTIONS
     said=$1
@@ -49,7 +49,7 @@ for options in '' "--hub $hub"; do
     rm -rf host host.log model
     # shellcheck disable=SC2086 # its words
     pool_start $options
-    HF_HOME=$dir/host-cache start host worker --join "$(grep 'gradmill worker' up.log | cut -d "'" -f 2)" --dir host --hub "$hub"
+    HF_HOME=$dir/host-cache start host worker --join "$(grep 'gradmill worker' up.log | tail -n 1 | cut -d "'" -f 2)" --dir host --hub "$hub"
     until_true grep -q 'slot 0' host.log
     submit "^params  $alone" --out model
     grep -q ': ran [0-9]* step' host.log || fail "the host has not computed"

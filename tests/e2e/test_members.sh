@@ -27,6 +27,14 @@ worker_start outsider
 joined() { operate members | grep -q '^desk .* member  *worker  *lab'; }
 until_true joined
 
+vouched() { operate members --json | grep "$(key_hex outsider)" | grep -q "\"vouched\":$1"; }
+vouched false || fail "a new member is vouched for"
+refused 2 'either --vouch or' operate members set "$(key_hex outsider)" --vouch --no-vouch
+refused 2 'go with add and set' operate members ban "$(key_hex outsider)" --vouch
+operate members set "$(key_hex outsider)" --vouch | grep -q ' yes ' || fail "the table hides the vouching"
+operate members set "$(key_hex outsider)" --weight 2 >/dev/null || fail "no weight"
+vouched true || fail "another change has ended the vouching"
+
 refused 2 'knows no "lba"' ask submit "$dir/job.json" --workers lba
 refused 2 'a name is missing' ask submit "$dir/job.json" --workers ''
 job=$(ask submit "$dir/job.json" --workers lab --json | text_field job)
@@ -38,6 +46,7 @@ tokens_count outsider lease
 
 "$gradmill" broker backup "$dir/broker" "$dir/backup" >/dev/null || fail "no backup"
 operate members remove desk >/dev/null || fail "no removal"
+operate members set "$(key_hex outsider)" --no-vouch >/dev/null || fail "the vouching cannot be taken back"
 code=0
 wait "$(pid_of desk)" || code=$?
 rm "$dir/desk.pid"
@@ -60,4 +69,5 @@ broker_start --log "$dir/log"
 refused 7 'older than the removal' \
     "$gradmill" worker --join "$line" --key "$dir/desk.key" --dir "$dir/desk" --threads 1
 operate members --all --json | grep -q '"name":"desk","state":"removed"' || fail "desk is back"
+vouched false || fail "the restore has brought the vouching back"
 grep -q 'this broker is closed' "$dir/broker.log" || fail "the broker has opened"

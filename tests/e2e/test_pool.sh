@@ -2,7 +2,8 @@
 # Tests the three commands of a private pool: `gradmill up`, the worker command that it prints, and
 # `submit --out`. The first and the last are interrupted and repeated, and neither may overwrite the
 # user's files.
-# shellcheck disable=SC1091,SC2154 # what market.sh sets
+# shellcheck disable=SC1091,SC2034,SC2154 # what market.sh sets and reads
+GM_E2E_TWINS=yes
 . "$(dirname "$0")/market.sh"
 stored=$(realpath "$(dirname "$0")/../stored/pool1.txz")
 market_open "$(realpath "$1")"
@@ -14,9 +15,13 @@ cd "$dir" || exit 1
 up() { # OPTIONS
     rm -f "$dir/up.log"
     start up up "$@"
-    until_true grep -q 'verify.replicate=1' "$dir/up.log"
+    until_true grep -q 'gradmill submit' "$dir/up.log"
 }
-invitation() { grep " invitation .* gradmill $1" "$dir/up.log" | cut -d "'" -f 2; } # VERB
+invitation() { grep -m 1 " invitation .* gradmill $1" "$dir/up.log" | cut -d "'" -f 2; } # VERB
+own_invitation() { grep -A 1 'machines of your own' "$dir/up.log" | tail -n 1 | cut -d "'" -f 2; }
+joins_vouched() { # NAME LINE
+    XDG_CONFIG_HOME=$dir/$1 "$gradmill" join "$2" --name "$1" --json | sed -n 's/.*"vouched":\([a-z]*\).*/\1/p'
+}
 refused() { # CODE TEXT ARGUMENTS
     wanted=$1 text=$2 code=0
     shift 2
@@ -26,8 +31,9 @@ refused() { # CODE TEXT ARGUMENTS
 }
 
 refused 2 --heartbeat up --listen "tcp://127.0.0.1:$port" --heartbeat 1ms
+refused 2 '--vouch needs the hosts' up --listen "tcp://127.0.0.1:$port" --vouch
 up --listen "tcp://127.0.0.1:$port" --log ledger
-workers=$(invitation worker) buyer=$(invitation join)
+workers=$(invitation worker) own=$(own_invitation) buyer=$(invitation join)
 [ "$(grep -c 'only on this machine' up.log)" -eq 1 ] || fail "up did not warn once of its address"
 refused 7 member submit job.json --key requester.key
 [ "$(stat -c %a gradmill-broker/up.json)" = 600 ] || fail "others can read the invitations"
@@ -58,9 +64,12 @@ up --dir ../gradmill-broker
 cd ..
 [ ! -e alone-job/ledger ] || fail "a remembered path has moved"
 [ "$(invitation worker)" = "$workers" ] || fail "the key, the port or the open invitation has changed"
+[ "$(own_invitation)" = "$own" ] || fail "the invitation for the lab's own machines has changed"
+[ "$(joins_vouched rented "$workers")" = false ] || fail "the first line vouches"
+[ "$(joins_vouched desk "$own")" = true ] || fail "the second line does not vouch"
 refused 7 revoked join "$buyer" --key requester.key
 
-start card worker --join "$workers" --dir card
+start card worker --join "$own" --dir card
 "$gradmill" submit job.json --out job >result.txt || fail "submit ended with $?"
 cmp alone-job/model.safetensors job/model.safetensors || fail "the pool gave other weights"
 [ "$("$gradmill" status --json | grep -c '"job":')" -eq 1 ] || fail "the job was submitted twice"
@@ -99,5 +108,32 @@ export XDG_CONFIG_HOME="$dir/stored"
 up --dir stored/broker --listen "tcp://127.0.0.1:$port"
 grep -q pool.example:7700 up.log || fail "the stored pool has lost its options"
 "$gradmill" status | grep 'label "pod-7".*it was stopped' || fail "the stored pool has lost its worker"
+grep -q 'vouch for none.*members set KEY --vouch' up.log || fail "the stored pool's owner is not told how to vouch"
+! "$gradmill" members --json | grep '"vouched":true' || fail "a stored member is vouched for"
+at_home() { echo "$1" | sed "s/pool.example:7700/127.0.0.1:$port/"; }
+[ "$(joins_vouched earlier "$(at_home "$(invitation worker)")")" = false ] || fail "the stored invitation vouches"
 "$gradmill" fetch job --out stored/model || fail "the stored pool has lost its job"
 grep -q '"timeline":{"steps":6' stored/model/job.html || fail "the stored job has lost its timeline"
+finish TERM up
+
+# A stored pool keeps whom it vouches for, as a member and by an invitation.
+mkdir vouching
+tar -xJf "${stored%.txz}-vouched.txz" -C vouching
+export XDG_CONFIG_HOME="$dir/vouching"
+up --dir vouching/broker --listen "tcp://127.0.0.1:$port"
+"$gradmill" members --json | grep -q '"vouched":true' || fail "the stored pool has lost its vouched member"
+"$gradmill" members invitations --all --json | grep -q '"name":"guest".*"vouches":true' || fail "a stored invitation does not vouch"
+! grep 'vouch for none' up.log || fail "up overlooks a vouched member"
+
+# DiLoCo needs segments, which the pool's trusted worker does not take. A rented card alone waits,
+# and finishes the running job once the operator vouches for it.
+diloco_write rounds 8 2 4
+train_alone rounds
+start card worker --join "$(at_home "$(invitation worker)")" --dir rented-card
+until_true grep -q 'slot 0' card.log
+until_true grep -q 'has arrived' up.log
+start submit submit rounds.json --out rounds
+until_true eval "\"\$gradmill\" status rounds 2>&1 | grep -q 'members set KEY --vouch'"
+"$gradmill" members set rented-card/worker.key.pub --vouch || fail "the card cannot be vouched for"
+until_true eval '! runs submit'
+cmp alone-rounds/model.safetensors rounds/model.safetensors || fail "one vouched card gives other weights"

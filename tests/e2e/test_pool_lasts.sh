@@ -20,7 +20,7 @@ up() {
     [ ! -e "$dir/up.pid" ] || finish TERM up
     rm -f "$dir/up.log"
     start up up "$@"
-    until_true up_says verify.replicate=1
+    until_true up_says 'gradmill submit'
 }
 
 up --listen "$address" --address tcp://laptop.internal:1 --operators-needed 1
@@ -41,7 +41,7 @@ up_says "changes --address from tcp://laptop.internal:1 to $address" || fail "up
 
 # The commands that `up` prints must work when pasted into a shell.
 XDG_CONFIG_HOME=$dir/buyer sh -ec "$(grep 'gradmill join' up.log)" || fail "the buyer cannot join"
-eval "$(grep 'gradmill worker' up.log | sed 's/--device all/--label desk/') >card.log 2>&1 &"
+eval "$(grep 'gradmill worker' up.log | tail -n 1 | sed 's/--device all/--label desk/') >card.log 2>&1 &"
 echo $! >card.pid
 until_true up_says 'desk has arrived'
 tr '\0' ' ' <"/proc/$(pid_of card)/cmdline" >arguments.txt
@@ -74,7 +74,7 @@ setting() { sed -n "s,%h,$dir/home,g; s/^$1=//p" "$unit"; }
 # shellcheck disable=SC2046 # the command's words
 (cd "$(setting WorkingDirectory)" && exec env "$(setting Environment)" $(setting ExecStart)) >up.log 2>&1 &
 echo $! >up.pid
-until_true up_says verify.replicate=1
+until_true up_says 'gradmill submit'
 gradmill status model | grep -q ' done ' || fail "the service runs another pool"
 finish TERM up
 [ "$code" -eq 0 ] || fail "the service ends with $code"

@@ -24,8 +24,8 @@ job_write job 6 2 0
 sed -i 's|"model": {[^}]*}|"model": { "base": "alone-base" }, "adapter": { "rank": 2 }|' job.json
 
 start up up --listen "$address" --segments always
-until_true grep -q 'verify.replicate=1' up.log
-line=$(grep ' invitation .* gradmill worker' up.log | cut -d "'" -f 2)
+until_true grep -q 'gradmill submit' up.log
+line=$(grep ' invitation .* gradmill worker' up.log | tail -n 1 | cut -d "'" -f 2)
 LD_LIBRARY_PATH=$driver OCL_ICD_VENDORS=/dev/null GM_FAKE_CUDA_DEVICES=2 GM_FAKE_CUDA_ALIKE=1 \
     GM_FAKE_CUDA_CAPABILITY=61 GRADMILL_JOIN=$line XDG_CONFIG_HOME=$dir/provider \
     "$gradmill" worker --device cuda:0,cuda:1 --dir gpus --json >gpus.log 2>&1 &

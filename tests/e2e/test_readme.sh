@@ -39,7 +39,7 @@ export HF_ENDPOINT HF_HOME="$dir/home" HF_HUB_OFFLINE=1 no_proxy=127.0.0.1
 
 question="Who are you?"
 # Drop --ssh so that this machine trains. tests/guides/train-over-ssh.sh covers a remote host.
-sed -n '/^head -n /,/^```/p' "$sources/README.md" | sed '$d; s/ --ssh [^ ]*//' >lines.sh
+sed -n '/^head -n /,/^```/p' "$sources/README.md" | sed '$d; s/ --ssh [^ ]* --vouch//' >lines.sh
 grep -q '^gradmill generate keeper --chat' lines.sh || fail "the README has other lines now"
 echo "$question" | PATH=$dir/bin:$PATH sh -ex lines.sh >readme.log 2>&1 || fail "the README's lines ended with $?"
 diff -r "$published" home/hub/models--*/snapshots/* || fail "the two hubs gave different files"

@@ -1,6 +1,8 @@
 #!/bin/sh
 # A rented machine that cannot work must report why, to its owner and in the operator's list of
 # workers.
+# shellcheck disable=SC2034 # job_write then leaves twins at their default
+GM_E2E_TWINS=yes
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -17,6 +19,12 @@ worker_start bare --device gpus
 ended bare
 [ "$code" -ne 0 ] || fail "--device gpus has worked without a GPU"
 grep -q 'no GPU was found' "$dir/bare.log" || fail "--device gpus does not say what it lacks"
+
+# Each machine is alone with the job, and so gets work only if it is vouched for.
+for name in small broken; do
+    key_make $name
+    operate members add "$(key_hex $name)" --vouch >/dev/null || fail "an open broker takes no vouching"
+done
 
 # A file size limit imitates a disk that is too small for the job's data.
 head -c 3000000 /dev/zero | tr '\0' x >>"$dir/text.txt"

@@ -5,6 +5,8 @@
 # training.
 #
 #   test_slurm.sh GRADMILL FAKE-DRIVER
+# shellcheck disable=SC2034 # job_write then leaves twins at their default
+GM_E2E_TWINS=yes
 # shellcheck source=tests/e2e/template.sh
 . "$(dirname "$0")/template.sh"
 # shellcheck source=tests/e2e/slurm.sh
@@ -45,6 +47,7 @@ worker_start house
 trap 'slurm_stop; market_close' EXIT
 slurm_start
 key_make array
+operate members add "$dir/array.key.pub" --role worker --vouch >/dev/null || fail "the shared key is not vouched for"
 export PATH="$dir/bin:$PATH" GRADMILL_KEY="$dir/array.key" GRADMILL_HOME="$dir/home" GRADMILL_BROKER="$address" \
     GRADMILL_BROKER_KEY="$dir/broker.key.pub"
 template=examples/batch/slurm.sh

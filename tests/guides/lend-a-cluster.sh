@@ -1,6 +1,8 @@
 #!/bin/sh
 # Follows the Slurm part of docs/guides/lend-a-cluster.md on a real Slurm. The job array's four
 # workers must be listed, train a job to the weights of local training, be paid, and exit.
+# shellcheck disable=SC2034 # job_write then leaves twins at their default
+GM_E2E_TWINS=yes
 # shellcheck source=tests/guides/reader.sh
 . tests/guides/reader.sh
 # shellcheck source=tests/e2e/slurm.sh
@@ -19,7 +21,7 @@ all_offered() { [ "$(gradmill offers --json | wc -l)" -eq 4 ]; }
 
 export SBATCH_TIMELIMIT=10 # so that no worker outlives a test that is killed
 reader_follow lend-a-cluster.md -e "s,tcp://HOST:7700,$address," -e s/PARTITION/idle/ \
-    -e '/^squeue/i until_true all_offered' -e '/^gradmill account/i paid_job_submit; job_wait'
+    -e 's/^gradmill members/operate members/' -e '/^squeue/i until_true all_offered' -e '/^gradmill account/i paid_job_submit; job_wait'
 
 same_params "a job on the cluster"
 has_earned workers.key.pub || fail "the array earned nothing"

@@ -1,6 +1,8 @@
 #!/bin/sh
 # Follows docs/guides/rent-cards.md with a small job and three workers, one of which is lost while
 # it computes.
+# shellcheck disable=SC2034 # job_write then leaves twins at their default
+GM_E2E_TWINS=yes
 # shellcheck source=tests/guides/reader.sh
 . tests/guides/reader.sh
 reader_open "$1"

@@ -9,6 +9,7 @@ gm_test(NAME ssh_life SOURCES test_life.c life_model.c DEPENDS gm_pool gm_base)
 
 ssh_story(train LABELS ci_once asan tsan)
 ssh_story(refusals LABELS ci_once asan)
+ssh_story(vouch LABELS ci_once)
 ssh_story(liars LABELS all)
 ssh_story(stopped LABELS ci_once)
 ssh_story(cancel LABELS all)

@@ -6,7 +6,9 @@
 #   . "$(dirname "$0")/hosts.sh"
 #   hosts_open "$@"
 #   host_make box1; host_own box1; host_boot box1
-#   laptop train job.json --ssh box1 --out model
+#   laptop train job.json --ssh box1 --vouch --out model
+# shellcheck disable=SC2034 # job_write then leaves twins at their default
+GM_E2E_TWINS=yes
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/../../tests/e2e/market.sh"
 

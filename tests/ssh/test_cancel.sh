@@ -24,7 +24,7 @@ host_boot box
 stopped() {
     awaited=$1
     shift
-    start said train "$@" --ssh box --json
+    start said train "$@" --vouch --ssh box --json
     until_true is_saying "$awaited"
     kill -USR1 "$(pid_of said)"
     said_wait
@@ -69,7 +69,7 @@ grep -q 'steps-1000000' runs/sweep.html || fail "a cancelled sweep has no page"
 ! grep -q '"state":"running"' runs/sweep.json || fail "the record of a cancelled sweep has a running job"
 ends 4 'is a sweep' verify runs
 cksum runs/steps-30/model.safetensors runs/steps-1000000/model.safetensors >before.txt
-ends 9 'did not end well; steps-1000000: the job is cancelled' train "$@" --ssh box
+ends 9 'did not end well; steps-1000000: the job is cancelled' train "$@" --vouch --ssh box
 says 'steps-40  *done  *40 '
 cksum runs/steps-30/model.safetensors runs/steps-1000000/model.safetensors | cmp - before.txt ||
     fail "the repeated sweep has replaced a model"

@@ -48,7 +48,7 @@ host_boot pod
 hub_start "$server" laptop
 export HF_ENDPOINT="$hub"
 
-ends 4 'the job needs .* more on the disk /, which has' train job.json --ssh "$printed" --out model
+ends 4 'the job needs .* more on the disk /, which has' train job.json --vouch --ssh "$printed" --out model
 advised=$(sed -n "s|.*/workspace has .*, so use: --ssh '\(.*\)'\$|\1|p" last.log)
 [ -n "$advised" ] || fail "no argument with the volume is advised"
 $inside "$gradmill" pull good/base >/dev/null 2>&1 || fail "the base cannot be pulled"
@@ -58,14 +58,14 @@ $inside "$gradmill" pull good/base >/dev/null 2>&1 || fail "the base cannot be p
 for link in laptop/.cache/huggingface/hub/models--good--base/snapshots/*/model.safetensors; do
     rm "$(realpath "$link")" "$link"
 done
-ends 4 'more on the disk /, .*/workspace' train job.json --ssh "$printed" --dry-run
+ends 4 'more on the disk /, .*/workspace' train job.json --vouch --ssh "$printed" --dry-run
 needed_mib() { sed -n 's/.*the job needs \([0-9]*\).* MiB more.*/\1/p' last.log; }
 [ "$(needed_mib)" -ge $((64 + $(wc -c <base/model.safetensors) / 1048576)) ] || fail "the dry run leaves the base out"
-ends 0 'device' train job.json --ssh "$advised" --dry-run
+ends 0 'device' train job.json --vouch --ssh "$advised" --dry-run
 ! grep -q 'without the base' last.log || fail "the dry run has not asked the Hub"
 [ ! -e volume/.cache/huggingface ] || fail "the dry run has downloaded the base"
 
-laptop train job.json --ssh "$advised" --out model
+laptop train job.json --vouch --ssh "$advised" --out model
 [ "$code" = 0 ] || fail "the advised argument has ended with $code"
 train_alone job
 says "params  $alone"

@@ -9,6 +9,6 @@ train_alone job
 host_make box
 host_own box
 host_boot box
-laptop train job.json --ssh box --out model
+laptop train job.json --vouch --ssh box --out model
 has_trained model job
 grep -q 'beyond the reach of audits' "$dir/model/README.md" || fail "the model card does not say what audits reach"

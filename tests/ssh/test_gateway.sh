@@ -20,7 +20,7 @@ host_setup="{ unshare --pid --fork --mount-proc sh -c ': >$dir/ready; while slee
 host_boot gate
 until_true test -e ready
 
-start said train job.json --ssh first@gate --ssh second@gate --set verify.replicate=1 --out model --json
+start said train job.json --ssh first@gate --ssh second@gate --out model --json
 until_true is_saying '"step":[1-9]'
 finish TERM said
 grep -q 'shares a machine with first@gate' said.log || fail "twins on one machine are not reported"

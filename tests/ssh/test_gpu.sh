@@ -24,9 +24,9 @@ says 'gpu: [0-9] GPU.*Fake'
 grep -q 'tensor24\|bf16' job.json || fail "the job is not for tensor cores: $(cat job.json)"
 until_true is_clean gpu
 
-ends 0 'device' train job.json --ssh gpu --dry-run
+ends 0 'device' train job.json --vouch --ssh gpu --dry-run
 train_alone job
-laptop train job.json --ssh gpu --out model
+laptop train job.json --vouch --ssh gpu --out model
 [ "$code" = 0 ] || fail "the job has ended with $code"
 says "params  $alone"
 says 'untrusted key'
@@ -45,4 +45,4 @@ finish TERM up
 host_make broken "$card GM_FAKE_CUDA_WRONG=gm_k_matmul_32_nt"
 host_own broken
 host_boot broken
-ends 5 'broken: its GPU does not work' train job.json --ssh broken --out wrong
+ends 5 'broken: its GPU does not work' train job.json --vouch --ssh broken --out wrong

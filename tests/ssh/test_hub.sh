@@ -22,7 +22,7 @@ run() {
   "train": { "steps": 3, "batch": 2, "seq": 16, "optimizer": { "name": "adamw", "lr": 0.01 } } }
 END
     tunnel_bytes=$(sent)
-    laptop train lora.json --ssh "$2" --out "$3"
+    laptop train lora.json --vouch --ssh "$2" --out "$3"
     [ "$code" = 0 ] || fail "$3 has ended with $code"
     tunnel_bytes=$(($(sent) - tunnel_bytes))
     train_alone lora

@@ -19,9 +19,9 @@ echo $! >bindfs.pid
 until_true eval 'mountpoint -q c || ! runs bindfs'
 runs bindfs || exit 77
 mounted=$dir/c
-laptop train job.json --ssh box --out c/model
+laptop train job.json --vouch --ssh box --out c/model
 has_trained c/model job
-! grep 'warning' last.log | grep -v 'only audited\|no GPU' || fail "the file system has caused a warning"
+! grep 'warning' last.log | grep -v 'no GPU' || fail "the file system has caused a warning"
 [ -z "$(ls "$HOME/.local/state/gradmill/pools")" ] || fail "the keys have outlived their pool"
 ends 7 'name a folder on another one with --dir' up --dir c/pool --listen tcp://127.0.0.1:0
 
@@ -35,6 +35,7 @@ ends 0 'is stopped' status stopped
 laptop train earlier.json --ssh box --out stopped
 has_trained stopped earlier
 says 'attaches to its job'
+says 'only audited' # It keeps its terms, so one host suffices without --vouch.
 ends 0 'weights abandoned/checkpoint-[1-9]' fetch abandoned # The job asks for no checkpoints.
 ends 0 'box: ' cancel abandoned
 [ -f abandoned/model.safetensors ] || fail "a cancelled pool of an earlier release has left no weights"

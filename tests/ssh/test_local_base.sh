@@ -19,7 +19,7 @@ host_make box
 host_own box
 host_boot box
 
-ends 0 'params' train project/lora.json --ssh box --out model
+ends 0 'params' train project/lora.json --vouch --ssh box --out model
 for file in adapter_config.json adapter_model.safetensors base_fingerprint.json checkpoint-2/adapter_config.json; do
     cmp "alone/$file" "model/$file" || fail "$file is not that of train"
 done

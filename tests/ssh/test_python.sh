@@ -20,7 +20,7 @@ $inside "$root/build-python/bin/python" - >python.log 2>&1 <<'END' || fail "Pyth
 import gradmill
 
 steps = []
-run = gradmill.train("job.json", ssh="box", out="model", callback=steps.append)
+run = gradmill.train("job.json", ssh="box", vouch=True, out="model", callback=steps.append)
 assert run.params == gradmill.train("job.json", out="alone").params
 assert run.step == 12 and steps[-1]["step"] == 12 and run.result["verify"]["text"]
 
@@ -29,6 +29,13 @@ try:
     raise AssertionError("a job without hosts has run")
 except gradmill.Error as failure:
     assert "at least one host" in failure.message
+
+try:
+    gradmill.train("job.json", ssh="box", out="nowhere")
+    raise AssertionError("a single host was trusted unasked")
+except gradmill.Error as failure:
+    assert "vouch" in failure.message, failure.message
+assert gradmill.sweep("job.json", ssh="box", vouch=True, out="runs", sweep={"seed": [3]}).best.params == run.params
 
 calls, fails_after = 0, 1
 
@@ -40,7 +47,7 @@ def reward(prompts, completions, **columns):
     return [float(len(set(completion))) for completion in completions]
 
 try:
-    gradmill.train("grpo/job.json", ssh=["box"], out="rewarded", reward=reward)
+    gradmill.train("grpo/job.json", ssh=["box"], vouch=True, out="rewarded", reward=reward)
     raise AssertionError("the reward function has not failed")
 except gradmill.InputError as failure:
     assert "the same call continues" in failure.message

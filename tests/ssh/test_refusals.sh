@@ -9,7 +9,7 @@ job_write job 2 1 0
 refused() { # CODE TEXT OPTIONS
     wanted=$1 cause=$2
     shift 2
-    ends "$wanted" "$cause" train job.json --out model "$@"
+    ends "$wanted" "$cause" train job.json --out model --vouch "$@"
     [ ! -e model ] || fail "$*: a folder is left"
 }
 
@@ -19,16 +19,15 @@ host_boot box
 for name in '-oProxyCommand=touch${IFS}hacked' 'box;touch hacked' '$(touch hacked)' 'a@-F' box:2222 '' "$(printf 'box\n-v')"; do
     refused 2 'expected .USER@.HOST' "--ssh=$name"
 done
-for option in --resume --overwrite --profile --memory=1GiB --keep-checkpoints=1; do
+for option in --overwrite --profile --memory=1GiB --keep-checkpoints=1; do
     refused 2 "${option%=*} cannot be combined with --ssh: " --ssh box "$option"
 done
 refused 2 'ProxyCommand is not taken' --ssh 'ssh -o "ProxyCommand touch hacked" box'
 refused 2 'threads' --ssh box --threads many
-refused 2 'twins need two hosts' --ssh box --set verify.replicate=1
-refused 2 'are the same host' --ssh box --ssh "ssh://renter@$ip:2222" --set verify.replicate=1
-refused 2 'twins need two hosts' --ssh box --sweep verify.replicate=0,1
+refused 4 'no unfinished run' --ssh box --resume
+refused 2 'are the same host' --ssh box --ssh "ssh://renter@$ip:2222"
 mkdir -p project.private/pool && : >project.private/pool/state.db && : >project.private/pool/broker.key
-ends 4 'project.private is needed .* is something else' train job.json --ssh box --out project
+ends 4 'project.private is needed .* is something else' train job.json --vouch --ssh box --out project
 [ -e project.private/pool/broker.key ] || fail "another broker's folder is deleted"
 refused 2 'the job trains no adapter' --ssh box --merge
 refused 3 'lr' --ssh box --sweep train.optimizer.lr=1e-2,1e30
@@ -48,7 +47,7 @@ host_boot card
 refused 5 'has no gradmill.*run: ./run portable 75,89 550$' --ssh card
 host_own card
 refused 5 'its GPU does not work.*--device cpu' --ssh card
-ends 0 'card: its CPU is used' train job.json --ssh card --device cpu --dry-run
+ends 0 'card: its CPU is used' train job.json --vouch --ssh card --device cpu --dry-run
 rm card/.local/bin/gradmill
 portable_make
 printf '#!/bin/sh\nexit 127\n' >tools/getconf
@@ -65,30 +64,30 @@ host_setup="mount -t tmpfs -o size=8m,uid=1500 tmpfs $dir/small"
 host_boot small
 refused 4 'small: the job needs .* more on the disk.*--ssh .small:/' --ssh small
 ! grep -q uploading last.log || fail "the disk is checked after the upload"
-ends 4 'small: the job needs .* more on the disk' train job.json --ssh small --dry-run
+ends 4 'small: the job needs .* more on the disk' train job.json --vouch --ssh small --dry-run
 mkdir large && chown 1500 large
 host_make moved "SetEnv XDG_CACHE_HOME=$dir/large"
 host_setup="mount -t tmpfs -o size=8m,uid=1500 tmpfs $dir/moved"
 host_boot moved
-ends 0 'device' train job.json --ssh moved --dry-run
+ends 0 'device' train job.json --vouch --ssh moved --dry-run
 [ -d large/gradmill/ssh/programs ] || fail "XDG_CACHE_HOME is not followed"
 
 host_own box
 # Behind a gateway a second account would be a second host, but here it leads to the same machine,
 # which must be noticed.
 sed -n 's/^renter/other/p' box.passwd >other && cat other >>box.passwd
-refused 2 'are the same host' --ssh box --ssh other@box --set verify.replicate=1
+refused 2 'are the same host' --ssh box --ssh other@box
 ! grep -q GatewayPorts last.log || fail "a tunnel on the loopback is reported"
 refused 5 'asks for GPUs, and it has none' --ssh box --device gpus
 mkdir full && mount -t tmpfs -o size=8m tmpfs full
-ends 4 "more on this machine's disk" train job.json --ssh box --out full/model
-ends 4 "more on this machine's disk" train job.json --ssh box --out full/model --dry-run
+ends 4 "more on this machine's disk" train job.json --vouch --ssh box --out full/model
+ends 4 "more on this machine's disk" train job.json --vouch --ssh box --out full/model --dry-run
 umount full
 
 host_make open 'GatewayPorts yes'
 host_own open
 host_boot open
-ends 0 'open: its SSH server opens the tunnel.s port .* to its network' train job.json --ssh open --dry-run
+ends 0 'open: its SSH server opens the tunnel.s port .* to its network' train job.json --vouch --ssh open --dry-run
 
 host_make closed 'AllowTcpForwarding no'
 host_own closed

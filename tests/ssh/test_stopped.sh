@@ -24,10 +24,10 @@ is_after() {
 }
 
 for option in --for=1h --until=12:00 --grace=30s; do
-    ends 2 "${option%=*} cannot be combined with --ssh: .*SIGUSR1" train job.json --ssh box --out model "$option"
+    ends 2 "${option%=*} cannot be combined with --ssh: .*SIGUSR1" train job.json --vouch --ssh box --out model "$option"
 done
 
-start said train job.json --ssh box --out model --json
+start said train job.json --vouch --ssh box --out model --json
 until_true is_saying '"step":[0-9]\{3\}'
 $inside "$gradmill" status model --json >asked.txt 2>&1
 grep -q '"state":"running".*"step":[1-9]' asked.txt || fail "status does not show a running job: $(cat asked.txt)"
@@ -47,7 +47,7 @@ quotes_data model.private || fail "the pool has no data"
 ! quotes_data model || fail "the result's folder has the data"
 
 mv model moved
-ends 4 'must be moved together' train job.json --ssh box --out moved
+ends 4 'must be moved together' train job.json --vouch --ssh box --out moved
 mv model.private moved.private
 ends 0 "\"step\":$step," status moved --json
 cp -a moved copy
@@ -55,7 +55,7 @@ cp -a moved.private copy.private
 ends 4 'copies of one run' cancel copy
 ends 0 "after step $step" fetch moved --out got
 is_after "$step" got
-ends 0 'untrusted' verify moved
+ends 0 'vouched' verify moved
 rm -r moved/best moved/checkpoint-*
 ends 0 '"folders":.*"moved/best"' fetch moved --json
 is_after "$step" "moved/checkpoint-$step"
@@ -65,11 +65,11 @@ ends 0 'cancelled the run' cancel moved
 until_true is_clean box
 is_after "$step" moved
 if [ -e moved.private ] || [ -e moved/submission.txt ] || [ -n "$(ls "$pools")" ]; then fail "cancel has left the pool"; fi
-ends 4 'If a copy of the run has ended' train job.json --ssh box --out copy
+ends 4 'If a copy of the run has ended' train job.json --vouch --ssh box --out copy
 [ -e copy.private/pool/state.db ] || fail "a pool is removed because its keys are missing"
 
 # A sweep loses its only host for good, because the host key at that address changes.
-start said train job.json --ssh box --out runs --sweep train.optimizer.lr=1e-2,1e-3 --json
+start said train job.json --vouch --ssh box --out runs --sweep train.optimizer.lr=1e-2,1e-3 --json
 until_true is_saying '"step":[0-9]\{3\}'
 host_halt box
 rm host_key host_key.pub

@@ -26,7 +26,7 @@ is_past() { is_saying . && [ "$(steps | tail -n 1)" -gt "$1" ] 2>/dev/null; }
 advances() { until_true is_past $(($(steps | tail -n 1) + 20)); }
 has_said() { is_saying "$2" && [ "$(grep -c -e "$2" said.log)" -ge "$1" ]; } # COUNT TEXT
 train_start() {
-    start said train job.json --ssh one --out model --json
+    start said train job.json --vouch --ssh one --out model --json
     until_true is_past 20
     worker=$(worker_pid one)
 }
@@ -48,7 +48,7 @@ for id in aa cc; do : >$root/00000000000000$id/seen; done
 touch -d '13 hours ago' $root/00000000000000aa/seen $root/00000000000000bb $root/not-one-of-ours0
 host_setup="bindfs $dir/odd $dir/odd"
 host_boot odd
-laptop train short.json --ssh odd --out fuse
+laptop train short.json --vouch --ssh odd --out fuse
 has_trained fuse short
 says 'removed the files of 2 earlier runs'
 says "odd: its worker has ended, and the job's files there are deleted"
@@ -63,7 +63,7 @@ host_boot odd
 ssh-keygen -q -p -P '' -N secret -f "$HOME/.ssh/id_ed25519" >/dev/null
 printf '#!/bin/sh\necho secret\n' >bin/askpass && chmod +x bin/askpass
 export SSH_ASKPASS="$dir/bin/askpass" SSH_ASKPASS_REQUIRE=force
-laptop train short.json --ssh odd --out acl
+laptop train short.json --vouch --ssh odd --out acl
 has_trained acl short
 says 'a login without a prompt is refused'
 unset SSH_ASKPASS SSH_ASKPASS_REQUIRE
@@ -185,7 +185,7 @@ kill -KILL "$(pid_of said)"
 said_wait
 until_true is_off laptop
 cat /dev/zero >one/fill 2>/dev/null
-ends 4 'one: the job needs' train job.json --ssh one --out model
+ends 4 'one: the job needs' train job.json --vouch --ssh one --out model
 until_true is_clean one
 rm one/fill
 train_start
@@ -199,7 +199,7 @@ said_wait
 until_true is_off laptop
 # Move the address to the other node, so that the command uses the same key and folder there.
 ip -n one addr del "$first/24" dev eth0 && ip -n two addr add "$first/24" dev eth0 && ip neigh flush dev wan
-start said train job.json --ssh one --out model --json
+start said train job.json --vouch --ssh one --out model --json
 until_true is_saying 'That worker is to be replaced by one here'
 until_true has_worker two
 ! has_worker one || fail "both nodes have a worker"

@@ -39,7 +39,7 @@ until_true tmux -S vast/tmux.socket has-session -t ssh_tmux
 kill $person && wait $person
 rm vast/tmux-was-started
 
-laptop train job.json --ssh "$printed" --out model
+laptop train job.json --vouch --ssh "$printed" --out model
 has_trained model job
 says 'ignored: -L 8080:localhost:8080'
 ! grep 'could not all be read' last.log || fail "the login has not told its variables"
@@ -55,17 +55,17 @@ worker_has vast environ | grep -qx CUDA_DEVICE_ORDER= || fail "an empty variable
 ! ls ./*/hacked 2>/dev/null || fail "a variable has become a command"
 finish TERM up
 
-ends 2 'are the same host' train job.json --ssh "$printed" --ssh "ssh -p 2223 renter@$ip" --set verify.replicate=1 --out twins
+ends 2 'are the same host' train job.json --ssh "$printed" --ssh "ssh -p 2223 renter@$ip" --out twins
 
 echo 'sleep 1000' >>vast/.bashrc
-laptop train job.json --ssh "$printed" --out waiting
+laptop train job.json --vouch --ssh "$printed" --out waiting
 has_trained waiting job
 says 'the variables of its login shell could not all be read'
 
 # Some images lack the first line of this .bashrc, and so run no command at all until
 # ~/.no_auto_tmux exists.
 sed -i '1d; /^echo/,$d' vast/.bashrc
-ends 3 'ssh_tmux' train job.json --ssh "$printed" --out blocked
+ends 3 'ssh_tmux' train job.json --vouch --ssh "$printed" --out blocked
 touch vast/.no_auto_tmux
-laptop train job.json --ssh "$printed" --out unblocked
+laptop train job.json --vouch --ssh "$printed" --out unblocked
 has_trained unblocked job

@@ -51,9 +51,9 @@ done
 
 # These variables are meant for the user's own broker, and `train --ssh` must ignore them.
 export GRADMILL_STORE=postgres://nobody@127.0.0.1:1/none GRADMILL_BROKER=tcp://127.0.0.1:1
-laptop train job.json --ssh box --out model
+laptop train job.json --vouch --ssh box --out model
 has_trained model job
-for text in 'only audited' 'uploading this version' 'no GPU, so its CPU is used' "params  $alone" 'are deleted' 'rent still runs' \
+for text in 'uploading this version' 'no GPU, so its CPU is used' "params  $alone" 'are deleted' 'rent still runs' \
     'box: A banner'; do
     says "$text"
 done
@@ -66,14 +66,14 @@ for step in best checkpoint-8; do
 done
 "$gradmill" verify model --data text.txt --input config=config.json --replay all >replay.log 2>&1 ||
     fail "the result does not replay"
-grep -q 'untrusted key' last.log || fail "the host has computed nothing"
+grep -q 'vouched' last.log || fail "the host has computed nothing"
 ! grep 'two keys collude' last.log || fail "the report speaks of a second key"
 until_true is_clean box
 if [ -e "$HOME/.config" ] || [ -e own-master ] || [ -n "$(ls "$TMPDIR")" ]; then fail "the laptop is not as it was"; fi
 
-ends 4 'has a model already' train job.json --ssh box --out model
+ends 4 'has a model already' train job.json --vouch --ssh box --out model
 
-laptop train job.json --ssh box --out sweep --sweep train.optimizer.lr=1e-2,1e-3 --json
+laptop train job.json --vouch --ssh box --out sweep --sweep train.optimizer.lr=1e-2,1e-3 --json
 ! grep -q uploading last.log || fail "the program is uploaded again"
 says '"event":"sweep"'
 cmp alone-job/model.safetensors sweep/lr-1e-2/model.safetensors || fail "the sweep has other weights than train gives"

@@ -26,7 +26,7 @@ nothing_lost() { # TROUBLE
     [ "$(worker_pid box)" = "$worker" ] || fail "$1: the worker was replaced"
     say "ok: $1 has lost none of $before steps"
 }
-train_start() { start said train job.json --ssh box --out model --json; }
+train_start() { start said train job.json --vouch --ssh box --out model --json; }
 
 # Let the host compute only a tenth of the time, so that the job lasts through all the failures.
 while :; do
@@ -70,8 +70,8 @@ said_wait
 says 'kept for 12 hours'
 says 'the same command continues'
 if ! has_data box || has_worker box; then fail "Ctrl-C has left a worker, or no data"; fi
-ends 4 'unfinished run with other settings' train job.json --ssh box --out model --set train.seed=77
-ends 4 'an unfinished single job' train job.json --ssh box --out model --sweep train.seed=1,2
+ends 4 'unfinished run with other settings' train job.json --vouch --ssh box --out model --set train.seed=77
+ends 4 'an unfinished single job' train job.json --vouch --ssh box --out model --sweep train.seed=1,2
 has_data box || fail "a wrong command has deleted the host's data"
 ends 4 'unfinished run over SSH' train job.json --out model --resume
 train_start
@@ -103,7 +103,7 @@ has_trained model job
 until_true is_clean box
 
 # If a host is unreachable at the end, the command says so, and that the host cleans up by itself.
-start said train job.json --ssh box --out orphan --json
+start said train job.json --vouch --ssh box --out orphan --json
 advances
 link_cut
 kill -INT "$(pid_of said)"

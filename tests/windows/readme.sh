@@ -22,7 +22,7 @@ mkdir bin
 printf '#!/bin/sh\nexec "%s" "$@"\n' "$exe" >bin/gradmill
 chmod +x bin/gradmill
 cp -R "$unpacked/examples" .
-tr -d '\r' <"$unpacked/README.md" | sed -n '/^head -n /,/^```/p' | sed '$d; s/ --ssh [^ ]*//' >lines.sh
+tr -d '\r' <"$unpacked/README.md" | sed -n '/^head -n /,/^```/p' | sed '$d; s/ --ssh [^ ]* --vouch//' >lines.sh
 grep -q '^gradmill generate keeper --chat' lines.sh || fail "the README has other lines now"
 # Shorten the job in quick test runs, since it takes minutes and is run four times.
 short=${GM_TRIALS:+--set train.steps=4}

@@ -1,9 +1,12 @@
 #include "cli/local/train_ssh.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "api/local_options.h"
+#include "base/os/machine.h"
 #include "base/plain_text.h"
+#include "base/text.h"
 #include "cli/buyer/result.h"
 #include "cli/buyer/sweep.h"
 #include "cli/buyer/watch.h"
@@ -15,6 +18,7 @@ struct view {
     struct gm_sweep_view sweep;
     struct gm_amount amount; /* The progress display, whose `what` is NULL between transfers. */
     atomic_bool too_short;
+    bool is_vouched; /* The user has vouched for the host when asked. */
 };
 
 static void transfer_end(struct view *view)
@@ -71,6 +75,36 @@ static void result_print(const struct gm_cli_call *call, bool json)
     }
 }
 
+/* Nothing runs while the question is open, so Ctrl-C can end the process at once. */
+static void question_interrupt(void *ctx)
+{
+    (void)ctx;
+    _Exit(gm_status_exit_code(GM_CANCELLED));
+}
+
+/* Asks the user at a terminal whether they vouch for the host that the library has refused. */
+static bool vouch_ask(const struct gm_cli_call *call)
+{
+    const char *host =
+        gradmill_record_text(gradmill_context_result(call->context), "unvouched_host");
+    char answer[16] = "";
+    struct gm_stop stop;
+    struct gm_error ignored;
+    if (host[0] == '\0' || !gm_terminal_is(stdin) || !gm_terminal_is(stderr) ||
+        gm_stop_start(&stop, (struct gm_stop_calls){.heard = question_interrupt}, &ignored) !=
+            GM_OK)
+        return false;
+    gm_plain_print(stderr,
+                   "No second host would repeat the steps of %s, so it could forge the weights.\n"
+                   "Do you vouch for it, as --vouch does? [y/N] ",
+                   host);
+    (void)fflush(stderr);
+    const bool answered = fgets(answer, sizeof answer, stdin) != NULL;
+    gm_stop_end(&stop);
+    answer[strcspn(answer, "\r\n")] = '\0';
+    return answered && answer[0] != '\0' && gm_text_word_find("y Y yes Yes", answer) != NULL;
+}
+
 static enum gm_status train_and_print(struct gm_cli_call *call)
 {
     struct view *view = call->ctx;
@@ -81,6 +115,7 @@ static enum gm_status train_and_print(struct gm_cli_call *call)
     gm_progress_break(&view->sweep.progress);
     gm_record_fini(&view->watch.job);
     result_print(call, view->json);
+    view->is_vouched = status == GM_USAGE && vouch_ask(call);
     return status;
 }
 
@@ -90,5 +125,11 @@ enum gm_status gm_cli_train_over_ssh(const struct gm_args *args, struct gm_error
     struct gm_cli_call call = {.args = args, .show = event_show, .ctx = &view};
     gm_progress_init(&view.watch.progress, 0, view.json);
     gm_progress_init(&view.sweep.progress, 0, view.json);
+    const enum gm_status status = gm_cli_call_run(&call, gm_train_options, train_and_print, err);
+    if (!view.is_vouched)
+        return status;
+    struct gm_args vouching = *args;
+    call.args = &vouching;
+    GM_TRY(gm_args_default(&vouching, "--vouch", "", err));
     return gm_cli_call_run(&call, gm_train_options, train_and_print, err);
 }

@@ -127,11 +127,9 @@ static enum gm_status invitation_keep(struct up *up, const char *role, const gra
 
 /* Reuses the last run's invitation for `role` while it is valid, or else creates one, so that
    restarts do not pile up invitations. */
-static enum gm_status invitation_ensure(struct up *up, const char *role, const char *uses,
-                                        const char *expires)
+static enum gm_status invitation_ensure(struct up *up, const char *role, gradmill_options options)
 {
     gradmill_context *context = up->call->context;
-    char roles[sizeof "role=worker"];
     GM_TRY(gm_cli_status(up->call,
                          gradmill_broker_members(context, up->broker, "invitations", NULL, NULL)));
     const gradmill_record *listing = gradmill_context_result(context);
@@ -140,8 +138,6 @@ static enum gm_status invitation_ensure(struct up *up, const char *role, const c
         if (strcmp(gradmill_record_text(&row, "id"), invitation_text(up, role, "id")) == 0)
             return invitation_keep(up, role, &row, invitation_text(up, role, "line"));
     }
-    (void)snprintf(roles, sizeof roles, "role=%s", role);
-    const char *options[] = {"address=tcp://unused.invalid:1", roles, uses, expires, NULL};
     GM_TRY(gm_cli_status(up->call, gradmill_broker_invite(context, up->broker, options)));
     const gradmill_record made = gm_field_item(gradmill_context_result(context), "rows", 0);
     return invitation_keep(up, role, &made, gradmill_record_text(&made, "line"));
@@ -151,11 +147,40 @@ static enum gm_status invitation_ensure(struct up *up, const char *role, const c
    with the original join line, so the workers' invitation must outlast a job. */
 static enum gm_status invitations_ensure(struct up *up)
 {
+    static const char address[] = "address=tcp://unused.invalid:1";
+    const char *worker[] = {address, "role=worker", "uses=100", "expires=30d", NULL};
+    const char *vouched[] = {address, "role=worker", "uses=100", "expires=30d", "vouch", NULL};
+    const char *buyer[] = {address, "role=buyer", "uses=1", "expires=1d", NULL};
     const char *options[] = {up->key_option, "proxy=none", NULL};
     GM_TRY(gm_cli_status(up->call, gradmill_broker_open(up->call->context, up->processes.line,
                                                         options, &up->broker)));
-    GM_TRY(invitation_ensure(up, "worker", "uses=100", "expires=30d"));
-    return invitation_ensure(up, "buyer", "uses=1", "expires=1d");
+    GM_TRY(invitation_ensure(up, "worker", worker));
+    GM_TRY(invitation_ensure(up, "vouched_worker", vouched));
+    return invitation_ensure(up, "buyer", buyer);
+}
+
+/* Says how to vouch for the workers that have joined, as long as none of them is vouched for. */
+static enum gm_status unvouched_workers_note(struct up *up)
+{
+    gradmill_context *context = up->call->context;
+    size_t workers = 0, vouched = 0;
+    GM_TRY(
+        gm_cli_status(up->call, gradmill_broker_members(context, up->broker, "list", NULL, NULL)));
+    const gradmill_record *listing = gradmill_context_result(context);
+    for (size_t i = 0; i < gradmill_record_count(listing, "rows"); i++) {
+        const gradmill_record row = gm_field_item(listing, "rows", i);
+        if (strcmp(gradmill_record_text(&row, "roles.0"), "worker") != 0 ||
+            strcmp(gradmill_record_text(&row, "state"), "member") != 0)
+            continue;
+        workers++;
+        vouched += gm_field_is_true(&row, "vouched");
+    }
+    if (workers > 0 && vouched == 0)
+        gm_plain_print(stderr,
+                       "gradmill up: you vouch for none of this pool's workers, so a new job needs "
+                       "two of them for each step. gradmill members lists them; for each of your "
+                       "own machines, run: gradmill members set KEY --vouch\n");
+    return GM_OK;
 }
 
 /* Makes this pool the user's default broker, unless `gradmill join` has set another one. Returns
@@ -255,23 +280,32 @@ static enum gm_status pool_open(struct up *up, struct gm_error *err)
     return GM_OK;
 }
 
+static void worker_line_print(const struct up *up, const char *role, const char *whose)
+{
+    char expiry[GM_TEXT_TIME_CHARS];
+    const char *hub = gm_pool_option(&up->pool, "--hub", NULL);
+    (void)printf("\nOn up to 100 %s (until %s):\n", whose, invitation_expiry(up, role, expiry));
+    gm_plain_print(stdout, "  GRADMILL_JOIN='%s' gradmill worker --device all%s%s\n",
+                   invitation_text(up, role, "line"), hub != NULL ? " --hub " : "",
+                   hub != NULL ? hub : "");
+}
+
 /* Prints the commands that join this pool. They pass the invitation in an environment variable or a
    pipe, since other users can read a command's arguments. */
 static void ready_print(const struct up *up)
 {
     char expiry[GM_TEXT_TIME_CHARS];
-    const char *hub = gm_pool_option(&up->pool, "--hub", NULL);
     gm_plain_print(stdout, "The broker serves only those you invite, on one port%s: %s\n",
                    up->processes.everywhere ? " that is open to the network" : "",
                    up->processes.listening);
     gm_plain_print(stdout, "Its keys, state and logs are in %s\n", up->pool.folder);
     gm_plain_print(stdout, "Status page: %s\n",
                    up->page[0] != '\0' ? up->page : "none, because libmicrohttpd is not installed");
-    (void)printf("\nOn each of up to 100 workers, until %s:\n",
-                 invitation_expiry(up, "worker", expiry));
-    gm_plain_print(stdout, "  GRADMILL_JOIN='%s' gradmill worker --device all%s%s\n",
-                   invitation_text(up, "worker", "line"), hub != NULL ? " --hub " : "",
-                   hub != NULL ? hub : "");
+    /* A script that takes the first line must not hand a rented host the vouching one. */
+    worker_line_print(up, "worker",
+                      "rented or other people's machines, whose steps a second one repeats");
+    worker_line_print(up, "vouched_worker",
+                      "machines of your own, for which you vouch, so keep this line from others");
     (void)puts("Add --label NAME to tell them apart in gradmill status.");
     (void)printf("\nFor one buyer on another machine, until %s (gradmill invite admits more):\n",
                  invitation_expiry(up, "buyer", expiry));
@@ -285,8 +319,6 @@ static void ready_print(const struct up *up)
     if (gm_pool_option(&up->pool, "--price", NULL) != NULL)
         (void)puts("With a price, a job needs --budget, and its buyer needs `gradmill credit`.\n"
                    "`gradmill terms` says when a changed price applies.");
-    (void)puts(
-        "On strangers' cards, add --set verify.replicate=1: two workers then run each step.");
 }
 
 static void note_print(void *ctx, const char *text)
@@ -313,9 +345,11 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
     GM_TRY(status_page_url_build(up, err));
     GM_TRY(invitations_ensure(up));
     if (up->processes.hosts != NULL) {
+        GM_TRY(gm_hosts_vouched_find(up->processes.hosts, up->broker, err));
         GM_TRY(gm_hosts_check(up->processes.hosts, up->processes.line, err));
-        GM_TRY(gm_hosts_serve(up->processes.hosts, up->broker, 0, NULL, err));
+        GM_TRY(gm_hosts_serve(up->processes.hosts, 0, NULL, err));
     }
+    GM_TRY(unvouched_workers_note(up));
     GM_TRY(gm_pool_save(&up->pool, err)); /* only options that have worked are remembered */
     up->joined = operator_join(up);
     gm_pool_config_link_save(&up->pool);
@@ -325,11 +359,12 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
                      (struct gm_gpu_idle){"the pool's own worker takes the CPU", "gradmill worker ",
                                           .lends = true});
     if (gm_args_has(up->call->args, "--json"))
-        GM_TRY(gm_json_print(json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b}", "event", "ready",
+        GM_TRY(gm_json_print(json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:b}", "event", "ready",
                                        "address", up->address, "key", up->pool.broker_key, "page",
                                        up->page, "worker", invitation_text(up, "worker", "line"),
-                                       "buyer", invitation_text(up, "buyer", "line"), "joined",
-                                       up->joined),
+                                       "vouched_worker",
+                                       invitation_text(up, "vouched_worker", "line"), "buyer",
+                                       invitation_text(up, "buyer", "line"), "joined", up->joined),
                              err));
     else
         ready_print(up);
@@ -367,6 +402,7 @@ static const struct gm_option up_options[] = {
      NULL},
     {"--listen", "ADDRESS", "the interface and the port to open", GM_POOL_LISTEN},
     GM_SSH_OPTION("run a worker on a machine that you can log in to, through a tunnel"),
+    GM_VOUCH_OPTION,
     {"--device", "ID,...",
      "the devices that each host of --ssh uses, such as cuda:1 (default: its GPUs, or else its "
      "CPU)",

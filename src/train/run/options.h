@@ -16,6 +16,7 @@
     {"--out", "DIR", "the output folder; it is created if needed", NULL},                          \
     GM_SET_OPTION,                                                                                 \
     GM_SSH_OPTION("train on a machine that you can log in to, and not on this one"),               \
+    GM_VOUCH_OPTION,                                                                               \
     GM_SWEEP_OPTION,                                                                               \
     {"--dry-run", NULL,                                                                            \
      "print steps, tokens, operations and peak memory, and train nothing; needs no weights "       \

@@ -279,7 +279,7 @@ def broker(tmp_path, monkeypatch):
     words = [os.environ["GM_PROGRAM"], "up", "--listen", free_address()]
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as up:
         try:
-            assert any("verify.replicate=1" in line for line in up.stdout)
+            assert any("gradmill submit" in line for line in up.stdout)
             yield
         finally:
             up.terminate()
