@@ -7,8 +7,7 @@ command -v script >/dev/null || exit 77
 hosts_open "$@"
 job_write job 12 2 0
 train_alone job
-job_write long "${GM_SSH_STEPS:-8000}" 1 0 2
-train_alone long
+job_write long 1000000 1 0 2
 for name in one two; do
     host_make $name
     host_own $name
@@ -99,6 +98,9 @@ stopped --ssh $kept --resume --vouch
 interrupt
 host_boot $lost
 ends 2 'add --vouch' train long.json --ssh $lost --out long
-laptop train long.json --ssh $kept --out long
+stopped --ssh $kept
+interrupt
 says "$kept: you have vouched for it before"
-has_trained long long
+step=$(step_count step)
+"$gradmill" train long.json --set "train.steps=$step" --out alone-long >/dev/null 2>&1
+cmp alone-long/model.safetensors "long/checkpoint-$step/model.safetensors" || fail "the vouched host has not delivered step $step"
