@@ -42,7 +42,7 @@ def default_job(replicas: int) -> dict[str, object]:
             "train": {"steps": 180, "batch": replicas, "seq": 32, "shards": replicas, "dropout": 0,
                       "optimizer": {"name": "adamw", "lr": 1e-3},
                       "diloco": {"replicas": replicas, "inner_steps": 30}},
-            "verify": {"replay": 0}}
+            "verify": {"replay": 0, "replicate": 0}}
 
 
 class Chunk(typing.NamedTuple):

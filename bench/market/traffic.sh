@@ -20,7 +20,7 @@ market_open "$1"
 cat >"$dir/job.json" <<END
 { "version": 1, "name": "traffic", "model": { "base": "$model" }, "adapter": { "rank": 16 },
   "data": { "kind": "text", "path": "/usr/share/common-licenses/GPL-3", "validation": 0 },
-  "train": { "steps": 20, "batch": 1, "seq": 32 }, "verify": { "replay": 0 } }
+  "train": { "steps": 20, "batch": 1, "seq": 32 }, "verify": { "replay": 0, "replicate": 0 } }
 END
 broker_start --replay-first 0 --heartbeat 30s
 worker_start house --memory 200MiB # enough for updates, and too little for gradients

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "client/account/members.h"
 #include "client/base.h"
 #include "client/market.h"
@@ -287,32 +288,43 @@ static enum gm_status job_download(struct taking *taking, const uint8_t id[stati
     return status;
 }
 
-static const char SECOND_FILE[] = "second.txt";
+/* These files note the terms of a job that its recipe does not hold. */
+static const char SECOND_FILE[] = "second.txt", TWINS_FILE[] = "twins.txt";
 
-static enum gm_status second_key_note_save(struct gm_market *market,
-                                           const uint8_t id[static GM_ID_BYTES], const char *dir,
-                                           struct gm_error *err)
+static enum gm_status note_write(const char *dir, const char *name, const char *text,
+                                 struct gm_error *err)
 {
-    struct gm_job_view job;
-    GM_TRY(gm_job_view_get(market, id, &job, err));
-    if (job.second != GM_SECOND_NAMED)
-        return GM_OK;
-    char *path = gm_path_join(dir, SECOND_FILE);
-    if (path == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const enum gm_status status = gm_file_write(
-        path, 0644, gm_message_text("The buyer had named this job's second key with --second.\n"),
-        err);
+    char *path = gm_path_join(dir, name);
+    const enum gm_status status = path != NULL
+                                      ? gm_file_write(path, 0644, gm_message_text(text), err)
+                                      : gm_error_no_memory(err);
     gm_mem_free(path);
     return status;
 }
 
+static bool has_note(const char *dir, const char *name)
+{
+    char path[GM_PATH_MAX] = "";
+    gm_text_append(path, sizeof path, "%s/%s", dir, name);
+    return gm_path_exists(path);
+}
+
+static enum gm_status notes_save(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                 const char *dir, struct gm_error *err)
+{
+    struct gm_job_view job;
+    GM_TRY(gm_job_view_get(market, id, &job, err));
+    if (job.twins)
+        GM_TRY(note_write(dir, TWINS_FILE, "This job has twins.\n", err));
+    if (job.second != GM_SECOND_NAMED)
+        return GM_OK;
+    return note_write(dir, SECOND_FILE,
+                      "The buyer had named this job's second key with --second.\n", err);
+}
+
 bool gm_moved_job_had_second(const char *dir)
 {
-    char *path = gm_path_join(dir, SECOND_FILE);
-    const bool had = path != NULL && gm_path_exists(path);
-    gm_mem_free(path);
-    return had;
+    return has_note(dir, SECOND_FILE);
 }
 
 enum gm_status gm_market_take(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
@@ -325,7 +337,7 @@ enum gm_status gm_market_take(struct gm_market *market, const uint8_t id[static 
     if (status == GM_OK)
         status = gm_market_workers_save(market, id, dir, err);
     if (status == GM_OK)
-        status = second_key_note_save(market, id, dir, err);
+        status = notes_save(market, id, dir, err);
     if (status == GM_OK) {
         struct taking taking = {.market = market, .store = folder.store, .err = err};
         status = job_download(&taking, id, &folder, step);
@@ -424,7 +436,8 @@ static enum gm_status saved_job_use(struct gm_composed *composed, const struct g
 static enum gm_status folder_job_load(const struct folder *folder, const struct giving *giving,
                                       struct gm_error *err)
 {
-    struct gm_composed composed = {.store = folder->store};
+    struct gm_composed composed = {.store = folder->store,
+                                   .had_twins = has_note(folder->dir, TWINS_FILE)};
     struct gm_buf bytes;
     struct gm_move move;
     gm_buf_init(&bytes, GM_MOVE_ENCODED_MAX);

@@ -163,10 +163,6 @@ void gm_recipe_blobs(const struct gm_recipe *recipe,
 /* What the numbers must satisfy among themselves; every recipe decoded or built passes here. */
 enum gm_status gm_recipe_check(const struct gm_recipe *recipe, struct gm_error *err) GM_MUST_USE;
 
-/* The share of replicas in the recipe of a job that names none. A broker gives such a job twins
-   (gm_composed_has_twins). */
-enum { GM_REPLICATE_UNSTATED_PPM = 10000 };
-
 /* Whether a second key repeats every step that nobody vouches for. */
 static inline bool gm_recipe_has_twins(const struct gm_recipe *recipe)
 {

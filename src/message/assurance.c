@@ -50,9 +50,8 @@ static void unconfirmed_steps_describe(const struct gm_assurance *known, char *o
                    known->rounds ? "Such a key can steer the weights with a forged update"
                                  : "One such step can install any weights");
     if (!known->twins)
-        gm_text_append(
-            out, GM_ASSURANCE_CHARS,
-            "The job has spot checks in place of twins: its verify.replicate is below 1.\n");
+        gm_text_append(out, GM_ASSURANCE_CHARS,
+                       "The job was submitted with spot checks in place of twins.\n");
 }
 
 static void second_key_describe(const struct gm_assurance *known, char *out)

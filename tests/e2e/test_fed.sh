@@ -102,7 +102,7 @@ worker_leave a b
 is_banned() { grep -q "key $(key_hex forger) is banned" "$dir/broker.log"; }
 has_forged() { is_banned || grep -q ': ran ' "$dir/forger.log"; }
 worker_start forger --lie token
-feed generate forged --set verify.replicate=1 &
+feed generate forged --second "$dir/b.key.pub" &
 feeder=$!
 until_true has_forged
 worker_start b

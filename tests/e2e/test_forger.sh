@@ -9,7 +9,7 @@ market_open "$1"
 # A segment's lie is told in its second step. The forger's first tasks, the honest ones, outlast its probation.
 lie=element spread=16 honest_tasks=24 steps=40
 if [ "${2:-}" = segments ]; then
-    segments=always lie=gradient spread=2 honest_tasks=0 steps=200 broker_options="--segment-time 100ms" house_options=--no-segments
+    segments=always lie=gradient spread=2 honest_tasks=0 steps=400 broker_options="--segment-time 100ms" house_options=--no-segments
 fi
 
 job_write job $steps 4 0
@@ -19,13 +19,15 @@ sed 's/"profile"/"verify": { "replicate": 0 }, &/' "$dir/job.json" >"$dir/contro
 train_alone job
 broker_start --audit-samples 0
 worker_start house
-worker_start a
 
+# Who gets a task follows the workers' benchmarks, so each forger has a new honest worker beside it.
 forgers=0
-forger_start() { # SPAN
-    forger=forger$((forgers += 1))
+workers_start() { # SPAN
+    forger=forger$((forgers += 1)) honest=honest$forgers
     worker_start $forger --lie "$lie,$1=$((honest_tasks + $(od -An -N1 -tu1 /dev/urandom) % spread))" --json
+    worker_start $honest --json
     until_true worker_ready $forger
+    until_true worker_ready $honest
 }
 
 # Whether two keys have disagreed, with the forger in this role.
@@ -53,38 +55,35 @@ job_run() { # NAME
     market_fetch
 }
 
-# Who gets a task is a race, so new forgers try until one has had the role.
-forger_fails() { # SPAN ROLE
-    while :; do
-        forger_start "$1"
-        if [ "$2" = first ]; then # The worker that has waited longer tends to get the first lease.
-            worker_leave a
-            : >"$dir/a.log"
-            worker_start a --json
-            until_true worker_ready a
+# New forgers try until one has lied in each of the roles.
+forgers_fail() { # SPAN ROLE...
+    span=$1
+    shift
+    roles=$*
+    while [ -n "$roles" ]; do
+        ! late || fail "no forger has lied as the $roles key"
+        workers_start "$span"
+        if job_run job; then
+            [ "$params" = "$alone" ] || fail "a forger has decided the weights"
+            [ "$(job_number single_steps)" = 0 ] || fail "a step rests on one key"
+            [ "$span" != last ] || ! has_lied_as first || until_true grep -q 'kills this worker' "$dir/$forger.log"
+            roles=$(for role in $roles; do has_lied_as "$role" || echo "$role"; done)
         fi
-        job_run job || { worker_leave $forger && continue; }
-        [ "$params" = "$alone" ] || fail "a forger has decided the weights"
-        [ "$(job_number single_steps)" = 0 ] || fail "a step rests on one key"
-        [ "$1" != last ] || ! has_lied_as "$2" || until_true grep -q 'kills this worker' "$dir/$forger.log"
-        worker_leave $forger
-        ! has_lied_as "$2" || break
-        ! late || fail "no forger has lied as the $2 key"
+        worker_leave $forger $honest
     done
-    say "ok: forger $forgers lied as the $2 key, with $1=N"
+    say "ok: forgers have lied in vain with $span=N, as $*"
 }
 
-forger_fails only first
-forger_fails only second
-forger_fails last first
+forgers_fail only first second
+forgers_fail last first
 
 # The control's forger escapes the spot checks most of the time.
 params=$alone
 while [ "$params" = "$alone" ]; do
     ! late || fail "the forger cannot even decide the weights of a job without twins"
-    forger_start only
+    workers_start only
     job_run control
-    worker_leave $forger
+    worker_leave $forger $honest
 done
 grep -q 'spot checks in place of twins' "$dir/fetched/README.md" || fail "the model card does not name the buyer's choice"
 say "ok: without twins, forger $forgers has decided the weights"

@@ -35,7 +35,6 @@ sed 's/"replicate": 0.01/"replicate": 1/' "$dir/job.json" >"$dir/twice.json"
 rm -rf "$dir/fetched"
 worker_start gradient --lie gradient
 job=$(ask submit "$dir/twice.json" --budget 100 --json 2>/dev/null | text_field job)
-until_true grep -q ': ran ' "$dir/gradient.log"
 worker_start honest
 until_true grep -q "key $(key_hex gradient) is banned" "$dir/broker.log"
 worker_start second

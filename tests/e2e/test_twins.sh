@@ -48,7 +48,7 @@ worker_start a
 job_wait
 worker_start house --no-segments
 same_params "a job that a claim of NaN had paused"
-verify_begins 0 ' Only one untrusted key vouches for all 24 steps'
+verify_begins 0 ' Only one untrusted key signed all 24 steps'
 grep -q 'can install any weights' "$dir/fetched/README.md" || fail "the model card does not warn"
 grep -q 'unless these were forged' "$dir/fetched/README.md" || fail "the model card promises the hash of train"
 
@@ -57,7 +57,7 @@ until_true quote_says 'would wait for a second one'
 worker_start b
 job=$(ask submit "$dir/twins.json" --budget 100 --json 2>"$dir/submit.log" | text_field job)
 rm -rf "$dir/fetched"
-grep -q 'needs a second provider or a trusted worker' "$dir/submit.log" || fail "twins: $(cat "$dir/submit.log")"
+grep -q 'twins compute every step under two keys' "$dir/submit.log" || fail "twins: $(cat "$dir/submit.log")"
 job_wait
 same_params twins
 verify_begins 0 ' Two keys signed the same result for all 24 steps'
@@ -81,7 +81,8 @@ worker_leave own
 submit twins --second "$dir/own.key.pub"
 until_true job_says 'all steps are computed.*is not connected'
 ask cancel "$job" >"$dir/cancel.log" 2>&1
-grep -q "has not repeated 24 of the job's 24 steps" "$dir/cancel.log" || fail "cancel does not warn: $(cat "$dir/cancel.log")"
+grep -q "confirmed the last 24 of the job's 24 steps, so they are withheld" "$dir/cancel.log" || fail "cancel does not warn: $(cat "$dir/cancel.log")"
+! ask fetch "$job" --out "$dir/withheld" 2>/dev/null || fail "a cancelled job gives weights that nobody has confirmed"
 worker_leave a
 submit twins --second "$dir/own.key.pub"
 until_true job_says 'waits for a worker'
@@ -93,18 +94,18 @@ say "ok: a named second key"
 # The cheating worker is offline when its twin's result differs, and the buyer cancels the job. The
 # dispute must wait for the cheater, even across a restart of the broker.
 is_banned() { grep -q "key $(key_hex forger) is banned" "$dir/broker.log"; }
-has_forged() { is_banned || job_says 'all steps are computed; 0 segments being replayed'; }
+has_forged() { is_banned || { ! runs forger && job_says 'in dispute\|disputes are open'; }; }
 while :; do
-    worker_start forger --lie gradient
+    worker_start forger --lie gradient,last=0
+    worker_start b
     submit twins
     until_true has_forged
-    finish TERM forger
-    is_banned || break
-    ask cancel "$job" >/dev/null 2>&1 # now and then an audit finds the one wrong element
-    rm -r "$dir"/forger* "$dir"/broker/fraud/*
+    # Now and then an audit finds the one wrong element, or the forger is the twin.
+    is_banned || ! grep -q "first key $(key_hex forger | cut -c 1-16)" "$dir/broker.log" || break
+    ask cancel "$job" >/dev/null 2>&1
+    worker_leave forger b
+    rm -rf "$dir"/forger* "$dir"/b "$dir"/b.key* "$dir"/broker/fraud/*
 done
-worker_start b
-until_true job_says 'in dispute\|disputes are open'
 ask cancel "$job" >/dev/null 2>&1 || fail "the job was not cancelled"
 until_true job_over
 finish KILL broker

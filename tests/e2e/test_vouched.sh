@@ -7,7 +7,7 @@ market_open "$1"
 replicas=
 segments=always
 
-names_ways_out() { grep -q 'another worker.*members set KEY --vouch.*verify.replicate=0'; }
+names_ways_out() { grep -q 'another worker.*members add KEY --vouch.*verify.replicate=0'; }
 quote_waits() { ask submit "$dir/$1.json" --dry-run 2>/dev/null | tr '\n' ' ' | names_ways_out; }
 submit() {
     rm -rf "$dir/fetched"

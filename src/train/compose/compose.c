@@ -561,11 +561,10 @@ uint64_t gm_composed_step_tokens(const struct gm_composed *composed)
 
 bool gm_composed_has_twins(const struct gm_composed *composed)
 {
-    const struct gm_recipe *recipe = &composed->recipe;
     if (composed->job != NULL)
         return gm_job_has_twins(composed->job);
-    return gm_profile_is_exact(recipe->profile) &&
-           (gm_recipe_has_twins(recipe) || recipe->replicate_ppm == GM_REPLICATE_UNSTATED_PPM);
+    return gm_profile_is_exact(composed->recipe.profile) &&
+           (composed->had_twins || gm_recipe_has_twins(&composed->recipe));
 }
 
 double gm_composed_real_share(const struct gm_composed *composed)

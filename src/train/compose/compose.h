@@ -55,6 +55,7 @@ struct gm_composed {
     size_t blob_count;
     struct gm_blob_store *store;  /* not owned */
     struct gm_base_manifest base; /* those of them that follow from a pulled model; may be none */
+    bool had_twins; /* Without `job`, this was saved from a broker at which it had twins. */
 };
 
 enum gm_compose_aim {
@@ -117,7 +118,7 @@ double gm_composed_real_share(const struct gm_composed *composed);
 /* The operations of all the job's gradient tasks. */
 double gm_composed_training_operations(const struct gm_composed *composed);
 
-/* As gm_job_has_twins, also for a job that was saved from another broker, and has only a recipe. */
+/* As gm_job_has_twins. A job that was saved from another broker keeps its terms. */
 bool gm_composed_has_twins(const struct gm_composed *composed);
 
 /* Bytes of all parameters, and of parameters and optimizer state. */

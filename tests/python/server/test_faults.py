@@ -19,7 +19,13 @@ DONE = {"job": "j", "state": "done", "cost": "2", "doubtful_steps": 0, "rechecki
 DONE |= {"usable": True}
 DOUBTFUL = DONE | {"doubtful_steps": 2, "usable": False}
 OPTIONS = SimpleNamespace(
-    models={"tiny": "tiny"}, broker="", key=None, max_budget=Decimal(1), device={}, job_version=3
+    models={"tiny": "tiny"},
+    broker="",
+    key=None,
+    max_budget=Decimal(1),
+    workers=None,
+    device={},
+    job_version=3,
 )
 
 
@@ -66,7 +72,7 @@ def bought():
 @pytest.fixture
 def rig(tmp_path, monkeypatch, bought):
     broker = mock.Mock(info={"broker_key": "b", "public": "p"})
-    broker.account.return_value = broker.quote.return_value = {"price": "0"}
+    broker.account.return_value = broker.quote.return_value = {"price": "0", "needs_workers": False}
     broker.submit.return_value = broker.job.return_value = bought
     monkeypatch.setattr(gradmill, "Broker", mock.Mock(return_value=broker))
     return Rig(tmp_path / "server", _trainers.Market(OPTIONS))
