@@ -382,6 +382,13 @@ static enum gm_status steps_write(const struct feeding *f, uint64_t steps,
     return gm_json_lines_sync(out, err);
 }
 
+/* Returns how many steps precede the first one that is withheld or in doubt. */
+static uint64_t deliverable_steps(const struct gm_job_view *view)
+{
+    const uint64_t steps = view->twins ? view->stored_steps - view->withheld_steps : view->step;
+    return gm_job_view_usable(view, steps, NULL) == GM_OK ? steps : view->sound_steps;
+}
+
 /* Writes answers.jsonl. This waits for the job's end, since any answer can be replaced while the
    job runs. */
 static enum gm_status answers_write(struct feeding *f, const struct gm_job_view *view,
@@ -392,11 +399,13 @@ static enum gm_status answers_write(struct feeding *f, const struct gm_job_view 
     enum gm_status status =
         path != NULL ? gm_json_lines_open(&out, path, "{\"index\":", err) : gm_error_no_memory(err);
     if (status == GM_OK)
-        status = steps_write(
-            f, view->twins ? view->stored_steps - view->withheld_steps : view->step, &out, err);
+        status = steps_write(f, deliverable_steps(view), &out, err);
     if (status == GM_OK)
         progress_print(f, "%s has %llu answers", path, (unsigned long long)out.count);
-    if (status == GM_OK && view->withheld_steps != 0)
+    struct gm_error doubt;
+    if (status == GM_OK && gm_job_view_usable(view, view->step, &doubt) != GM_OK)
+        gm_call_log(f->buyer->call, GM_LOG_WARN, "the later answers are left out: %s", doubt.text);
+    else if (status == GM_OK && view->withheld_steps != 0)
         gm_call_log(f->buyer->call, GM_LOG_WARN,
                     "the answers of the last %llu step%s are withheld, since no second key has "
                     "confirmed them",

@@ -334,11 +334,11 @@ static void cancel_outcome_await(struct gm_buyer *buyer, struct gm_job_view *vie
     if (gm_job_view_usable(view, UINT64_MAX, &doubt) != GM_OK)
         gm_call_log(buyer->call, GM_LOG_WARN, "%s", doubt.text);
     if (view->withheld_steps != 0)
-        gm_call_log(
-            buyer->call, GM_LOG_WARN,
-            "no second key has confirmed the last %llu of the job's %llu %ss, so they are withheld",
-            (unsigned long long)view->withheld_steps, (unsigned long long)view->stored_steps,
-            gm_job_view_unit(view));
+        gm_call_log(buyer->call, GM_LOG_WARN,
+                    "no second key has confirmed the last %llu of the job's %llu %ss, so they are "
+                    "withheld until a twin or gradmill recheck does",
+                    (unsigned long long)view->withheld_steps,
+                    (unsigned long long)view->stored_steps, gm_job_view_unit(view));
     else if (view->second != GM_SECOND_NONE && view->single_steps != 0)
         gm_call_log(
             buyer->call, GM_LOG_WARN,

@@ -110,7 +110,8 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
     (void)json_object_set_new(object, "working", json_integer((json_int_t)view->working));
     (void)json_object_set_new(object, "lost_rounds", json_integer((json_int_t)view->lost_rounds));
     (void)json_object_set_new(object, "usable",
-                              json_boolean(gm_job_view_usable(view, UINT64_MAX, NULL) == GM_OK));
+                              json_boolean(view->stored_steps > view->withheld_steps &&
+                                           gm_job_view_usable(view, UINT64_MAX, NULL) == GM_OK));
     (void)json_object_set_new(object, "nan_claimed",
                               json_boolean(gm_job_view_has(view, GM_REASON_NAN_CLAIMED)));
     return gm_job_budget_fields_add(gm_job_rounds_add(gm_job_assurance_add(object, view), view),

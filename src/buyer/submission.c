@@ -195,7 +195,8 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
         budget.workers.size_bytes + budget.second.size_bytes > 0)
         return gm_error_set(err, GM_EXISTS,
                             "the job of %s was submitted with other options, and its --workers and "
-                            "--second cannot change: repeat the first command, or cancel the job",
+                            "--second cannot change: repeat the first command, or cancel the job "
+                            "and name another --out",
                             submission->folder);
     memcpy(sent->id, submission->job, GM_ID_BYTES);
     gm_hex_encode(hex, sent->id, GM_ID_BYTES);

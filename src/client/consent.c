@@ -45,11 +45,10 @@ bool gm_consent_is_missing(const struct gm_market *market, const struct gm_marke
 }
 
 static enum gm_status consent_write(const struct gm_market *market, struct consent_paths *paths,
-                                    bool *is_new, struct gm_error *err)
+                                    struct gm_error *err)
 {
     GM_TRY(paths_make(market, paths, err));
-    *is_new = !gm_path_exists(paths->file);
-    if (!*is_new)
+    if (gm_path_exists(paths->file))
         return GM_OK;
     GM_TRY(gm_dir_make(paths->folder, 0700, err));
     return gm_file_write(paths->file, 0600, (struct gm_bytes){(const uint8_t *)"", 0}, err);
@@ -61,11 +60,12 @@ void gm_consent_remember(const struct gm_market *market, const struct gm_market_
     struct consent_paths paths;
     struct gm_error err;
     char text[sizeof paths.file + (2 * sizeof err.text)];
-    bool is_new = true;
-    if (!terms->is_open || !budget->any_worker)
+    if (!terms->is_open || budget->workers.size_bytes > 0 ||
+        (!budget->any_worker &&
+         (paths_make(market, &paths, NULL) != GM_OK || !gm_path_exists(paths.file))))
         return;
     /* The job goes ahead without a config folder, since the option itself is the agreement. */
-    if (consent_write(market, &paths, &is_new, &err) != GM_OK)
+    if (consent_write(market, &paths, &err) != GM_OK)
         (void)snprintf(text, sizeof text, GM_WARNING "--workers any is not remembered: %s",
                        err.text);
     else
@@ -73,6 +73,6 @@ void gm_consent_remember(const struct gm_market *market, const struct gm_market_
                        "any worker of this broker may read the data of this job and of later ones; "
                        "to be asked again, delete %s",
                        paths.file);
-    if (is_new && market->tell != NULL)
+    if (market->tell != NULL)
         market->tell(market->tell_ctx, text);
 }

@@ -7,6 +7,7 @@
 #include "client/market.h"
 #include "client/recheck.h"
 #include "client/weights_file.h"
+#include "job/best.h"
 #include "job/diloco.h"
 #include "model/adapter.h"
 #include "model/families/exported.h"
@@ -228,19 +229,37 @@ static enum gm_status files_write(struct fetch *fetch, const char *dir, struct g
     return status;
 }
 
+/* The losses of unconfirmed steps rest on one key too. A point has a step's training loss, and then
+ * the validation loss before that step. */
+static void withheld_losses_cut(const struct gm_job_view *job, uint64_t fetched_step,
+                                struct gm_buf *curve)
+{
+    const uint64_t end = gm_u64_max(fetched_step, job->stored_steps - job->withheld_steps);
+    if (!job->twins || job->state == GM_JOB_DONE || curve->size_bytes / GM_POINT_BYTES <= end)
+        return;
+    curve->size_bytes = (size_t)(end + 1) * GM_POINT_BYTES;
+    gm_store_u32(curve->data + end * GM_POINT_BYTES, GM_LOSS_UNKNOWN);
+}
+
 static enum gm_status all_fetch(struct fetch *fetch, const uint8_t id[static GM_ID_BYTES],
                                 uint64_t step, const char *dir, struct gm_fetched *out,
                                 struct gm_error *err)
 {
     GM_TRY(gm_job_view_get(fetch->market, id, &fetch->job, err));
     GM_TRY(gm_state_view_get(fetch->market, id, step, &fetch->state, err));
+    if (step == UINT64_MAX && fetch->state.step == 0)
+        return gm_error_set(
+            err, GM_NOT_FOUND,
+            "the job has no trained weights; --step 0 gives those that it begins with");
     GM_TRY(gm_job_view_usable(&fetch->job, fetch->state.step, err));
     GM_TRY(recipe_get(fetch, err));
     GM_TRY(gradient_get(fetch, err));
     GM_TRY(files_write(fetch, dir, &out->params, err));
     const struct gm_recipe inner = gm_diloco_inner(&fetch->recipe); /* it has the learning rates */
     GM_TRY(program_get(fetch, &inner.update_program, &out->update, err));
-    return gm_job_points_get(fetch->market, id, 0, &out->curve, err);
+    GM_TRY(gm_job_points_get(fetch->market, id, 0, &out->curve, err));
+    withheld_losses_cut(&fetch->job, fetch->state.step, &out->curve);
+    return GM_OK;
 }
 
 enum gm_status gm_market_fetch(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],

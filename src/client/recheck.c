@@ -14,8 +14,9 @@ enum gm_status gm_market_job_recheck_request(struct gm_market *market,
     struct gm_order order = {.name = choice->name, .job = id};
     struct gm_job_view view;
     GM_TRY(gm_job_view_get(market, id, &view, err));
-    *needed =
-        view.doubtful_steps > 0 || view.disputed_steps > 0 || (view.contestable && !choice->keep);
+    *needed = view.doubtful_steps > 0 || view.disputed_steps > 0 ||
+              (view.contestable && !choice->keep) ||
+              (view.withheld_steps > 0 && view.state != GM_JOB_RUNNING);
     if (!*needed)
         return GM_OK;
     request.budget = (struct gm_msg_budget){

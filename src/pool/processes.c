@@ -241,7 +241,7 @@ enum gm_status gm_pool_hosts_open(struct gm_pool_processes *processes, const str
     if (config.vouches && config.count == 0)
         return gm_error_set(err, GM_USAGE,
                             "--vouch needs the hosts of --ssh; other machines are vouched for by "
-                            "their invitation, or with gradmill members set KEY --vouch");
+                            "their invitation, or with gradmill members add KEY --vouch");
     return config.count > 0 ? gm_hosts_open(&config, &processes->hosts, err) : GM_OK;
 }
 

@@ -2,6 +2,8 @@
    that computed it. These tests run in segments. */
 #include "gm_test.h"
 
+#include <string.h>
+
 #include "broker/state/table.h"
 #include "segment_story.h"
 
@@ -9,6 +11,7 @@ enum { STEPS = 40, PART = 5 };
 
 static struct market market;
 static struct run first, twin;
+static uint32_t save_every;
 
 static void market_close(void)
 {
@@ -37,6 +40,7 @@ static void job_open(int waiting)
 {
     struct gm_lab_options options = market_options(STEPS);
     options.evaluate_every = PART;
+    options.save_every = save_every;
     gm_desk_twins = true;
     market_open(&market, &options, 0);
     market_establish(&market, FIRST, 0);
@@ -100,6 +104,26 @@ Test(withheld, a_cancelled_job_keeps_its_last_confirmed_state)
     first_part_expect();
 }
 
+Test(withheld, a_recheck_confirms_what_a_cancelled_job_withholds)
+{
+    two_parts_run();
+    market_cancel(&market);
+    struct gm_message poor = {.type = GM_MESSAGE_BUDGET,
+                              .budget = {.request = {9}, .nano = 1, .recheck = GM_RECHECK_PAY}};
+    memcpy(poor.budget.job, market.story.job, GM_ID_BYTES);
+    cr_assert_eq(market_ask(&market, BUYER, &poor)->type, GM_MESSAGE_ERROR);
+    cr_assert_eq(job_info().doubtful_steps, 0);
+    first_part_expect();
+    cr_assert_eq(market_recheck(&market), GM_MESSAGE_OK);
+    for (int i = 0; i < 40 && job_info().rechecking; i++) {
+        run_all(&market, SECOND);
+        run_all(&market, FIRST);
+        market_wait(&market, 5, NULL);
+    }
+    cr_assert(job_info().state == GM_JOB_CANCELLED && job_info().confirmed_steps == 2 * PART);
+    cr_assert_eq(fetched(UINT64_MAX), 2 * PART);
+}
+
 Test(withheld, a_lone_key_gets_no_work_until_the_operator_vouches_for_it)
 {
     job_open(0);
@@ -124,6 +148,34 @@ Test(withheld, vouching_frees_the_steps_that_wait)
     market_wait(&market, 2, NULL);
     cr_assert_eq(fetched(UINT64_MAX), 2 * PART);
     cr_assert(job_info().confirmed_steps == PART && job_info().vouched_steps == PART);
+}
+
+Test(withheld, a_twin_that_is_ahead_finishes_the_job_once_it_is_vouched_for)
+{
+    job_open(SECOND);
+    cr_assert(run_begin(&market, FIRST, &first) && run_begin(&market, SECOND, &twin));
+    run_deliver(&market, &twin);
+    market_wait(&market, 600, NULL);
+    cr_assert_not(run_begin(&market, SECOND, &first));
+    vouch(SECOND, true);
+    for (int i = 0; i < 8; i++) {
+        run_all(&market, SECOND);
+        market_wait(&market, 5, NULL);
+    }
+    cr_assert(job_info().state == GM_JOB_DONE && market_is_right(&market));
+}
+
+Test(withheld, unconfirmed_checkpoints_do_not_evict_confirmed_ones)
+{
+    save_every = 1;
+    job_open(SECOND);
+    for (int step = 0; step < 2 + 2 * GM_SAVES_KEPT; step++) {
+        cr_assert(run_begin(&market, FIRST, &first));
+        run_deliver(&market, &first);
+        if (step < 2)
+            cr_assert_eq(run_all(&market, SECOND), 1);
+    }
+    cr_assert(fetched(UINT64_MAX) == 2 && fetched(1) == 1);
 }
 
 Test(withheld, a_key_that_loses_the_operators_word_during_a_segment_gets_a_twin)

@@ -50,13 +50,13 @@ END
     shift
     expect 0 'warning: <?\[2J' submit job.json --id a "$@"
 }
-submit ''
+submit '"replicate": 0.01'
 plain=$(sed -n 's/.*about \([0-9.]*\) <.*/\1/p' said.txt)
-quoted=$(sed -n 's/.*"replicate": 1.* would cost \([0-9.]*\) <.*/\1/p' said.txt)
+quoted=$(sed -n 's/.*with twins.* would cost \([0-9.]*\) <.*/\1/p' said.txt)
 awk "BEGIN { exit !($quoted > 1.8 * $plain && $quoted <= 2 * $plain) }" || fail "$plain credits, and $quoted under two keys"
-submit '"replicate": 1' --json
+submit '' --json
 says "about $quoted <"
-says 'under two keys: that is up to twice the work'
+says 'twins compute every step under two keys'
 says '"event":"submitted".*"warning":"<\\u001[bB]'
 exec 9>&-
 wait $!

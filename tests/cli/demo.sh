@@ -55,7 +55,7 @@ killed() {
     ! wait $demo || fail "the demo did not miss $1"
     grep -q "$2" short.txt || fail "without $1, the demo says: $(cat short.txt)"
 }
-killed 'broker --listen' 'the broker has ended'
+killed ' --listen' 'the broker has ended'
 killed house.key 'the trusted worker has ended'
 
 # The demo's folder holds private keys, so git must ignore it.

@@ -294,10 +294,16 @@ stop_at_work() {
     done
 }
 
+# A story in which one stranger runs job files of its own sets this, and so opts out of twins as job_write does.
+spot_checks=
+
 ask() { # VERB [ARGUMENTS]: as the requester
     verb=$1
     shift
     [ "$verb" != submit ] || [ -z "$broker_access" ] || consent_give
+    if [ "$verb" = submit ] && [ -n "$spot_checks" ] && [ -f "$1" ] && ! { echo "$*" && cat "$1"; } | grep -q 'replicate\|--second'; then
+        set -- "$@" --set verify.replicate=0.01
+    fi
     $inside "$gradmill" "$verb" "$@" --broker "$address" --broker-key "$dir/broker.key.pub" \
         --key "$dir/requester.key"
 }

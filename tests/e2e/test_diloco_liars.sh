@@ -22,8 +22,8 @@ for lie in steps update gradient poison moments state withhold leave; do
     operate credit "$dir/requester.key.pub" 100 >/dev/null 2>&1 || fail "no credits came in"
     worker_start "$lie" --lie "$lie"
     job=$(ask submit "$dir/job.json" --budget 100 --json 2>"$dir/submit.log" | text_field job)
+    worker_start a # The job begins once it has two keys, which each get a replica.
     until_true has_run "$lie"
-    worker_start a
     worker_start b
     case $lie in
     steps | moments | state | withhold | leave) ;; # these leave no proof

@@ -4,6 +4,7 @@
 # shellcheck disable=SC1091,SC2034,SC2154
 . "$(dirname "$0")/market.sh"
 market_open "$1"
+spot_checks=yes
 stored=$(dirname "$0")/../stored/rollouts1
 cp "$stored"/* "$dir/"
 alone=$(cat "$stored/params")
@@ -102,6 +103,19 @@ worker_leave a b
 is_banned() { grep -q "key $(key_hex forger) is banned" "$dir/broker.log"; }
 has_forged() { is_banned || grep -q ': ran ' "$dir/forger.log"; }
 worker_start forger --lie token
+# A cancelled job withholds the false tokens, also once their worker is banned for another job.
+key_make absent
+answers_withheld() {
+    ! ask submit "$dir/generate.json" --out "$dir/withheld" --budget 100 --second "$dir/absent.key.pub" 2>"$dir/withheld.log" &&
+        [ -f "$dir/withheld/answers.jsonl" ] && [ ! -s "$dir/withheld/answers.jsonl" ]
+}
+answers_withheld &
+feeder=$!
+until_true eval "is_banned || ask status --json | grep -q '\"withheld_steps\":3'"
+ask cancel --all >/dev/null 2>&1
+wait "$feeder" || fail "a cancelled job gives unconfirmed answers: $(cat "$dir/withheld.log")"
+: >"$dir/forger.log"
+
 feed generate forged --second "$dir/b.key.pub" &
 feeder=$!
 until_true has_forged
@@ -112,4 +126,5 @@ grep -q sample "$dir/proof.txt" || fail "the proof is about something else: $(ca
 worker_start a
 wait "$feeder" || fail "the forged job did not end"
 cmp "$dir/local.jsonl" "$dir/forged/answers.jsonl" || fail "the buyer has kept a false token"
+answers_withheld || fail "a ban has released the forger's answers: $(cat "$dir/withheld.log")"
 say "ok: a false token ends in a fraud proof"

@@ -108,7 +108,7 @@ export XDG_CONFIG_HOME="$dir/stored"
 up --dir stored/broker --listen "tcp://127.0.0.1:$port"
 grep -q pool.example:7700 up.log || fail "the stored pool has lost its options"
 "$gradmill" status | grep 'label "pod-7".*it was stopped' || fail "the stored pool has lost its worker"
-grep -q 'vouch for none.*members set KEY --vouch' up.log || fail "the stored pool's owner is not told how to vouch"
+grep -q 'vouch for none.*members add KEY --vouch' up.log || fail "the stored pool's owner is not told how to vouch"
 ! "$gradmill" members --json | grep '"vouched":true' || fail "a stored member is vouched for"
 at_home() { echo "$1" | sed "s/pool.example:7700/127.0.0.1:$port/"; }
 [ "$(joins_vouched earlier "$(at_home "$(invitation worker)")")" = false ] || fail "the stored invitation vouches"
@@ -133,7 +133,7 @@ start card worker --join "$(at_home "$(invitation worker)")" --dir rented-card
 until_true grep -q 'slot 0' card.log
 until_true grep -q 'has arrived' up.log
 start submit submit rounds.json --out rounds
-until_true eval "\"\$gradmill\" status rounds 2>&1 | grep -q 'members set KEY --vouch'"
+until_true eval "\"\$gradmill\" status rounds 2>&1 | grep -q 'members add KEY --vouch'"
 "$gradmill" members set rented-card/worker.key.pub --vouch || fail "the card cannot be vouched for"
 until_true eval '! runs submit'
 cmp alone-rounds/model.safetensors rounds/model.safetensors || fail "one vouched card gives other weights"

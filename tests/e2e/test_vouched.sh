@@ -23,6 +23,9 @@ worker_start house --no-segments
 worker_start a
 operate credit "$dir/requester.key.pub" 1000 >/dev/null 2>&1 || fail "no credits came in"
 
+(umask 022 && operate invite --vouch >"$dir/invitation.txt" 2>/dev/null)
+[ "$(stat -c %a "$dir/invitation.txt")" = 600 ] || fail "other users can read a vouching invitation"
+
 for kind in job rounds; do
     train_alone "$kind"
     until_true quote_waits "$kind"
@@ -30,6 +33,9 @@ for kind in job rounds; do
     names_ways_out <"$dir/submit.txt" || fail "submit does not say that $kind waits: $(cat "$dir/submit.txt")"
     until_true job_says 'no other key is connected.*--vouch.*verify.replicate=0'
     [ "$(job_number step)" = 0 ] || fail "the buyer pays for steps that nobody can confirm"
+    ! ask fetch "$job" --out "$dir/untrained" 2>/dev/null || fail "untrained weights pass as a result"
+    ask status "$job" --json | grep -q '"usable":false' || fail "a job without weights is called usable"
+    grep -q 'any worker of this broker may read' "$dir/submit.txt" || fail "submit relies on an agreement in silence"
     vouch --vouch
     job_wait
     same_params "$kind on a vouched key"

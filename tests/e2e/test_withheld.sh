@@ -19,6 +19,7 @@ all_ways_stop() {
     fetched_are_confirmed
     [ "$(text_field params <"$dir/fetch.json")" = "$confirmed_params" ] || fail "these are not the weights of step $confirmed"
     grep -q 'the latest that a second key has confirmed' "$dir/fetch.txt" || fail "fetch says $(cat "$dir/fetch.txt")"
+    [ "$(number_field step <"$dir/fetched/log.jsonl")" = "$confirmed" ] || fail "the log has losses that nobody has confirmed"
     ! grep -q 'can install any weights' "$dir/fetched/README.md" || fail "the card blames these weights for later steps"
     ! ask fetch "$job" --step "$(job_number step)" --out "$dir/never" 2>"$dir/fetch.txt" || fail "--step gives withheld weights"
     grep -q "last confirmed ones are those after step $confirmed" "$dir/fetch.txt" || fail "fetch says $(cat "$dir/fetch.txt")"
@@ -33,7 +34,9 @@ mv "$dir/fetched" "$dir/moving"
 ask cancel "$job" >/dev/null 2>&1
 until_true job_over
 all_ways_stop
-say "ok: a running and a cancelled job give only confirmed steps"
+ask recheck "$job" --keep >/dev/null 2>&1 || fail "the buyer cannot accept the withheld steps"
+[ "$(ask fetch "$job" --out "$dir/kept" --json 2>/dev/null | number_field step)" = "$(job_number step)" ] || fail "--keep gives nothing"
+say "ok: a running and a cancelled job give only confirmed steps, unless the buyer chooses otherwise"
 
 worker_start house
 worker_start a

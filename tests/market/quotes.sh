@@ -49,6 +49,7 @@ row '8B adapter in shards, 20 steps, 4 providers behind 100 Mbit/s' "$large" '"s
 row '8B adapter, 100 steps, 2 providers' "$large" '"steps": 100, "batch": 4, "shards": 4' 2 80000 20 100 4 auto
 row '8B adapter, 3,280 steps, 1 provider' "$large" '"steps": 3280, "batch": 4, "shards": 4' 1 80000 20 100 4 auto
 row '8B adapter, 3,280 steps, 4 providers' "$large" '"steps": 3280, "batch": 4, "shards": 4' 4 80000 20 100 4 auto
+row '8B adapter with twins, 3,280 steps, 4 providers' "$large"', "verify": { "replicate": 1 }' '"steps": 3280, "batch": 4, "shards": 4' 4 80000 20 100 4 auto
 row '8B adapter, 10 rounds of 8 replicas, 9 providers' "$large" \
     '"steps": 300, "batch": 64, "shards": 64, "diloco": { "replicas": 8, "inner_steps": 30 }' 9 80000 20 100 4 auto
 exit "$failed"

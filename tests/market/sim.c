@@ -63,7 +63,7 @@ void gm_sim_submit(struct gm_sim *sim, size_t lab)
     struct gm_message message = {.type = GM_MESSAGE_SUBMIT, .submit = {.redo_ppm = GM_REDO_PPM}};
     memcpy(message.submit.recipe, job->name.bytes, GM_ROOT_BYTES);
     message.submit.request[0] = (uint8_t)(lab + 1);
-    message.submit.twins = gm_recipe_has_twins(&job->recipe);
+    message.submit.twins = gm_recipe_has_twins(&job->recipe) && !sim->options.stored_terms;
     GM_SIM_MUST(sim, gm_simulate_stage(sim->at, &sim->market.requester.public_key, job, &err));
     for (int i = 0; i < 2; i++) {
         const struct gm_message *reply = gm_sim_ask(sim, &sim->market.requester, &message);

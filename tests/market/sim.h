@@ -92,6 +92,7 @@ struct gm_sim_options {
     uint32_t rebuild_every; /* events between comparisons with a broker made of what is stored */
     uint32_t check_every;   /* events between two runs of gm_sim_check; 0: 1 */
     bool unsubmitted;       /* the story submits the jobs itself */
+    bool stored_terms;      /* Twins are only in the recipe, so a job starts on a lone key. */
     bool unfed;             /* it feeds them itself */
     size_t lab_count;
     struct gm_lab *labs; /* jobs; without hooks each is submitted once at the start */

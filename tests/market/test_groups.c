@@ -124,6 +124,7 @@ static struct gm_sim *market_open(struct story story)
                                                        .diverge_step = UINT32_MAX});
     struct gm_sim_options options = gm_sim_calm(jobs, 2, 1);
     options.segments = options.groups = options.unsubmitted = true;
+    options.stored_terms = story.cards[1] == 0;
     options.worker_count = 2;
     options.slot_count = CARDS;
     options.check_every = 256;

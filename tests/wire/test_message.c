@@ -22,7 +22,7 @@ static const uint64_t message_types[] = {
 enum {
     TYPES = sizeof message_types / sizeof *message_types,
     SAMPLES = 40,
-    FIELDS_MAX = 48,
+    FIELDS_MAX = 64,
     FIELD_BYTES_MAX = 200,
 };
 

@@ -106,7 +106,8 @@ def _parser() -> argparse.ArgumentParser:
     add(
         "--workers",
         metavar="LIST",
-        help="the workers that may read the jobs' data, as for `gradmill submit`; any: all",
+        help="the workers that may read the jobs' data, as for `gradmill submit`; "
+        "any: all, which is remembered for your later jobs at this broker",
     )
     add("--device", help="the device for local training and chat, as for `gradmill train`")
     add("--threads", type=int, metavar="N", help="the number of CPU threads for them")

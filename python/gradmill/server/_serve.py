@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
+import stat
 import tempfile
 from collections.abc import AsyncIterator
 
@@ -24,6 +25,13 @@ from ._secrets import token_ensure
 from ._store import Store
 from ._terms import unsupported
 from ._trainers import Local, Market
+
+
+def _output_close() -> None:
+    """Takes the file that the output goes to, if any, away from other users."""
+    with contextlib.suppress(OSError):
+        if stat.S_ISREG(os.fstat(1).st_mode):
+            os.fchmod(1, 0o600)
 
 
 def _api_error(request: Request, failure: Exception) -> ApiError:
@@ -91,5 +99,6 @@ def serve(options: Options) -> None:
         host = f"[{options.host}]" if is_v6 else options.host
         print(f"OPENAI_BASE_URL=http://{host}:{listener.getsockname()[1]}/v1", flush=True)
         if options.token is None:
+            _output_close()
             print(f"OPENAI_API_KEY={token}", flush=True)
         uvicorn.Server(config).run([listener])

@@ -4,6 +4,7 @@
 #define GM_BASE_OS_ACCESS_H
 
 #include <stdbool.h>
+#include <stdio.h>
 
 enum { GM_GROUP_NAME_SIZE = 64 };
 
@@ -13,5 +14,8 @@ enum { GM_GROUP_NAME_SIZE = 64 };
 bool gm_access_survives_logout(const char *path, char group[static GM_GROUP_NAME_SIZE]);
 /* Takes a folder and all that it holds away from other users, if its file system has rights. */
 void gm_access_folder_close(const char *path);
+/* Call this before printing a secret. If the stream goes to a file, other users lose their rights
+ * to it. */
+void gm_access_stream_close(FILE *stream);
 
 #endif

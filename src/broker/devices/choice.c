@@ -241,7 +241,7 @@ static void segment_supply_add(const struct gm_broker *broker, struct gm_broker_
     supply->others += !gm_key_public_equal(&request->key, &job->segments.suspect);
     const bool claimed = gm_broker_divergence_claimed(job);
     /* A key that cannot take the next step is not counted, or others would be held back for it. */
-    if (gm_broker_requester_replays_step(job, request, job->step) ||
+    if (gm_broker_requester_replays_step(broker, job, request, job->step) ||
         (claimed && !gm_broker_may_test_nan_claim(broker, job, &request->key)))
         return;
     supply->claim_testers += claimed;

@@ -86,7 +86,8 @@ static bool state_needed_by_fetch(const struct gm_broker_job *job, size_t at, ui
     const bool saves = gm_recipe_saves(&job->recipe);
     if (step == 0 || (tight && !saves))
         return false;
-    if (!tight && every != 0 && step % every == 0 && head / every - step / every < GM_SAVES_KEPT)
+    const uint32_t newest = step <= delivered && delivered < head ? delivered : head;
+    if (!tight && every != 0 && step % every == 0 && newest / every - step / every < GM_SAVES_KEPT)
         return true;
     return step ==
                gm_broker_checkpoints_best(job, saves && !tight ? job->kept[at + 1]->step : head) ||
@@ -136,8 +137,10 @@ static enum gm_status unneeded_states_drop(struct gm_broker *broker, struct gm_b
                                            bool tight)
 {
     const bool wanted = gm_broker_job_rechecking(job);
-    /* While the job runs, the check that a withheld step waits for keeps this state. */
-    const uint32_t delivered = job->twins && gm_broker_job_shown_state(job) != GM_JOB_RUNNING
+    /* While the job runs, the check that a withheld step waits for keeps this state, but not the
+     * checkpoints before it. */
+    const uint32_t delivered = job->twins && (gm_broker_job_shown_state(job) != GM_JOB_RUNNING ||
+                                              gm_recipe_saves(&job->recipe))
                                    ? gm_broker_delivered_step(broker, job)
                                    : UINT32_MAX;
     for (size_t i = job->kept_count; i-- > 0;) {

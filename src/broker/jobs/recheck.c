@@ -245,7 +245,7 @@ bool gm_broker_recheck_is_kept(const struct gm_broker_job *job, struct gm_broker
 /* Marks the steps of disputed segments as doubtful, or clears them. An absent key holds a dispute
    open for a week, so the buyer may have those steps recomputed. That decides nothing about the
    dispute or its pay. */
-static enum gm_status disputed_steps_mark(struct gm_broker_job *job, bool doubtful)
+static enum gm_status disputed_steps_mark(struct gm_broker_job *job)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
@@ -254,8 +254,7 @@ static enum gm_status disputed_steps_mark(struct gm_broker_job *job, bool doubtf
         const uint32_t first = gm_broker_segment_step(run);
         const uint32_t end = gm_broker_unit(job)->chained ? gm_broker_segment_end(run) : first + 1;
         for (uint32_t step = first; step < end; step++)
-            GM_TRY(doubtful ? gm_broker_provenance_doubt(job, step, false)
-                            : gm_broker_provenance_suspect_clear(job, step));
+            GM_TRY(gm_broker_provenance_doubt(job, step, false));
     }
     return GM_OK;
 }
@@ -264,11 +263,35 @@ static enum gm_status disputed_steps_mark(struct gm_broker_job *job, bool doubtf
    apart, so a disputed replica has to be replaced. */
 static enum gm_status disputed_steps_recompute(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    GM_TRY(disputed_steps_mark(job, true));
+    GM_TRY(disputed_steps_mark(job));
     for (size_t i = 0; !gm_broker_unit(job)->chained && i < job->segments.count; i++) {
         if (gm_broker_run_has_disputed_steps(job, job->segments.at[i]))
             GM_TRY(gm_broker_segment_mark_doubtful(broker, job, job->segments.at[i]));
     }
+    return GM_OK;
+}
+
+enum gm_status gm_broker_withheld_steps_doubt(const struct gm_broker *broker,
+                                              struct gm_broker_job *job)
+{
+    const uint32_t head = gm_broker_job_head(job);
+    for (uint32_t step; (step = gm_broker_first_withheld_step(broker, job)) < head;) {
+        do
+            GM_TRY(gm_broker_provenance_doubt(job, step++, false));
+        while (step < head && gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step));
+        job->dirty = true;
+    }
+    return GM_OK;
+}
+
+/* Clears the doubt of a job that had none before a request was refused. */
+static enum gm_status doubts_withdraw(struct gm_broker_job *job)
+{
+    const uint32_t head = gm_broker_job_head(job);
+    for (uint32_t step = 0;
+         (step = gm_broker_provenance_first_step(job, GM_BROKER_STEPS_DOUBTFUL, step, head)) < head;
+         step++)
+        GM_TRY(gm_broker_provenance_suspect_clear(job, step));
     return GM_OK;
 }
 
@@ -331,14 +354,16 @@ static enum gm_status recheck_fund(struct gm_broker *broker, struct gm_broker_jo
 }
 
 /* Decides a buyer's request about a recheck, and replies unless it is granted. The checkpoints and
-   cost depend on which steps are doubtful, so disputed steps are marked as such first, and cleared
-   again after a refusal. */
+   cost depend on which steps are doubtful, so disputed steps, and those that an ended job
+   withholds, are marked as such first, and cleared again after a refusal. */
 static enum gm_status recheck_request_decide(struct gm_broker *broker, struct gm_broker_job *job,
                                              const struct gm_msg_budget *ask, bool *granted)
 {
-    const bool pays = ask->recheck == GM_RECHECK_PAY, marks = pays && !gm_broker_job_doubtful(job);
-    if (marks)
-        GM_TRY(disputed_steps_mark(job, true));
+    const bool pays = ask->recheck == GM_RECHECK_PAY, was_clean = !gm_broker_job_doubtful(job);
+    if (pays && was_clean)
+        GM_TRY(disputed_steps_mark(job));
+    if (gm_broker_job_over(job))
+        GM_TRY(gm_broker_withheld_steps_doubt(broker, job));
     const char *why = recheck_refusal_reason(broker, job, ask->recheck);
     *granted = why == NULL;
     if (why != NULL)
@@ -347,7 +372,7 @@ static enum gm_status recheck_request_decide(struct gm_broker *broker, struct gm
         GM_TRY(recheck_fund(broker, job, ask->nano, granted));
     if (*granted)
         return pays ? disputed_steps_recompute(broker, job) : GM_OK;
-    return marks ? disputed_steps_mark(job, false) : GM_OK;
+    return was_clean ? doubts_withdraw(job) : GM_OK;
 }
 
 enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_msg_budget *ask)

@@ -45,4 +45,10 @@ enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
                                       const struct gm_broker_job *job,
                                       char text[static GM_WIRE_TEXT_MAX]);
 
+/* Puts the steps in doubt whose second run cannot come any more, so that a recheck computes them.
+ * The job may have ended, have lost their segment in a restore, or have inherited them from one
+ * without twins. */
+enum gm_status gm_broker_withheld_steps_doubt(const struct gm_broker *broker,
+                                              struct gm_broker_job *job) GM_MUST_USE;
+
 #endif

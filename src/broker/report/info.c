@@ -140,7 +140,9 @@ static enum gm_status state_refuse(struct gm_broker *broker, const struct gm_bro
 {
     char steps[GM_WIRE_TEXT_MAX / 2] = "";
     size_t length = 0;
-    for (size_t i = 0; i < job->kept_count && length < sizeof steps; i++)
+    const uint32_t delivered = gm_broker_delivered_step(broker, job);
+    for (size_t i = 0;
+         i < job->kept_count && job->kept[i]->step <= delivered && length < sizeof steps; i++)
         length += (size_t)snprintf(steps + length, sizeof steps - length, "%s%u", i > 0 ? ", " : "",
                                    job->kept[i]->step);
     if (job->kept_count == 0)
@@ -153,14 +155,18 @@ static enum gm_status state_refuse(struct gm_broker *broker, const struct gm_bro
 static enum gm_status withheld_refuse(struct gm_broker *broker, const struct gm_broker_job *job,
                                       uint32_t delivered)
 {
-    const char *word = gm_broker_unit(job)->word;
+    const char *remedy =
+        gm_broker_job_over(job)
+            ? "gradmill recheck has the rest confirmed, and recheck --keep accepts it as it is"
+            : "ask again later";
     if (delivered == 0)
         return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
-                                   "the job has no weights that a second key has confirmed");
-    return gm_broker_out_error(
-        broker->out, broker->event->handle, GM_NOT_FOUND, 0,
-        "no second key has confirmed these weights; the last confirmed ones are those after %s %u",
-        word, delivered);
+                                   "the job has no weights that a second key has confirmed; %s",
+                                   remedy);
+    return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
+                               "no second key has confirmed these weights; the last confirmed ones "
+                               "are those after %s %u; %s",
+                               gm_broker_unit(job)->word, delivered, remedy);
 }
 
 enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg_state_ask *ask)

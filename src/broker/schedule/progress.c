@@ -10,11 +10,9 @@
 #include "broker/jobs/recheck.h"
 #include "broker/segment/settle.h"
 #include "broker/state/query.h"
-#include "broker/state/segment/assurance.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/feeds.h"
-#include "broker/state/segment/provenance.h"
 
 static const uint64_t STOPPED_MAX_MS = (uint64_t)30 * 24 * 3600 * 1000;
 
@@ -42,21 +40,6 @@ static bool tasks_left(const struct gm_broker_job *job)
             return true;
     }
     return gm_broker_job_awaits_runs(job);
-}
-
-/* Has the steps computed again whose second run can no longer come. A restore may have lost their
-   segment, or the job may have inherited them from one without twins. */
-static enum gm_status withheld_steps_doubt(const struct gm_broker *broker,
-                                           struct gm_broker_job *job)
-{
-    const uint32_t head = gm_broker_job_head(job);
-    for (uint32_t step; (step = gm_broker_first_withheld_step(broker, job)) < head;) {
-        do
-            GM_TRY(gm_broker_provenance_doubt(job, step++, false));
-        while (step < head && gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step));
-        job->dirty = true;
-    }
-    return GM_OK;
 }
 
 static bool has_all_steps(const struct gm_broker_job *job)
@@ -115,11 +98,11 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
     if (job->broken)
         return GM_OK;
     if (has_all_steps(job))
-        GM_TRY(withheld_steps_doubt(broker, job));
+        GM_TRY(gm_broker_withheld_steps_doubt(broker, job));
     GM_TRY(gm_broker_recheck_settle(broker, job));
     if (recheck_is_out_of_budget(broker, job)) {
         if (!early_stop_is_undecided(job)) {
-            GM_TRY(withheld_steps_doubt(broker, job));
+            GM_TRY(gm_broker_withheld_steps_doubt(broker, job));
             return job_finish(broker, job);
         }
         /* The job becomes an ordinary running job again, and waits for credits. */

@@ -264,7 +264,7 @@ static bool faster_slot_waits(const struct gm_broker *broker, const struct gm_br
                 2 * (measured || rate > nominal ? rate : nominal) &&
             rate > 0 && (!by_established || gm_broker_is_established(broker, job, &other->key)) &&
             slot_may_take_segment(broker, job, other) && !keeps_stalling(job, &other->key) &&
-            !gm_broker_requester_replays_step(job, other, next) &&
+            !gm_broker_requester_replays_step(broker, job, other, next) &&
             download_delay_ms(broker, job, other) <=
                 cached_slot_total_ms(broker, job, key, slot, next))
             return true;
@@ -418,7 +418,7 @@ static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *jo
     if (!job_may_begin_segment(broker, job) || !gm_broker_feed_is_ready(job, tip) ||
         !slot_may_take_segment(broker, job, request) ||
         leaves_last_step(broker, job, request, first) ||
-        gm_broker_requester_replays_step(job, request, first) ||
+        gm_broker_requester_replays_step(broker, job, request, first) ||
         (tip == NULL ? yields_to_better_slot(broker, job, request)
                      : !may_continue(broker, job, tip, request)))
         return false;

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/access.h"
 #include "base/os/stop.h"
 #include "base/text.h"
 #include "broker/server/runner.h"
@@ -202,6 +203,8 @@ static enum gm_status ready_print(const struct broker *broker, struct gm_error *
     const char *url = gm_broker_runner_url(broker->runner);
     /* A token that the user has chosen may guard other things too, so it stays out of logs. */
     const bool is_own = !gm_args_has(broker->args, "--http-token");
+    if (url != NULL && is_own)
+        gm_access_stream_close(stdout);
     if (gm_args_has(broker->args, "--json")) {
         (void)printf("{\"event\":\"ready\",\"address\":\"%s\",\"port\":%u,\"key\":\"%s\"", address,
                      port, key);

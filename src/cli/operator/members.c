@@ -4,6 +4,7 @@
 
 #include "api/market_options.h"
 #include "base/json/json_get.h"
+#include "base/os/access.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/buyer/broker_call.h"
@@ -116,6 +117,7 @@ static enum gm_status invitation_show(struct gm_broker_call *buyer)
         gm_cli_status(call, gradmill_broker_invite(call->context, buyer->broker, call->options)));
     const gradmill_record *listing = gradmill_context_result(call->context);
     const gradmill_record invitation = gm_field_item(listing, "rows", 0);
+    gm_access_stream_close(stdout);
     if (buyer->json)
         gm_record_print(&invitation);
     else

@@ -1,6 +1,7 @@
 /* gradmill up: does in one command what `key`, `broker`, `worker`, `join` and `invite` do. */
 #include <string.h>
 
+#include "base/os/access.h"
 #include "base/os/clock.h"
 #include "base/os/machine.h"
 #include "base/os/path.h"
@@ -179,7 +180,7 @@ static enum gm_status unvouched_workers_note(struct up *up)
         gm_plain_print(stderr,
                        "gradmill up: you vouch for none of this pool's workers, so a new job needs "
                        "two of them for each step. gradmill members lists them; for each of your "
-                       "own machines, run: gradmill members set KEY --vouch\n");
+                       "own machines, run: gradmill members add KEY --vouch\n");
     return GM_OK;
 }
 
@@ -358,6 +359,7 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
     gm_gpu_idle_tell(NULL, (struct gm_device_notes){note_print, NULL},
                      (struct gm_gpu_idle){"the pool's own worker takes the CPU", "gradmill worker ",
                                           .lends = true});
+    gm_access_stream_close(stdout);
     if (gm_args_has(up->call->args, "--json"))
         GM_TRY(gm_json_print(json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:b}", "event", "ready",
                                        "address", up->address, "key", up->pool.broker_key, "page",

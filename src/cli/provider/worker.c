@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/worker_options.h"
+#include "base/os/access.h"
 #include "base/os/process.h"
 #include "base/os/stop.h"
 #include "base/text.h"
@@ -128,8 +129,10 @@ static enum gm_status open_and_run(struct gm_cli_call *call, gradmill_worker **w
 {
     GM_TRY(gm_cli_status(call, gradmill_worker_open(call->context, NULL, call->options, worker)));
     const char *page = gradmill_record_text(gradmill_context_result(call->context), "page");
-    if (page[0] != '\0')
+    if (page[0] != '\0') {
+        gm_access_stream_close(stderr);
         (void)fprintf(stderr, "gradmill worker: status page at %s\n", page);
+    }
     return gm_cli_status(call, gradmill_worker_run(call->context, *worker));
 }
 

@@ -30,3 +30,10 @@ void gm_access_folder_close(const char *path)
     if (stat(path, &info) == 0)
         (void)chmod(path, info.st_mode & 07700);
 }
+
+void gm_access_stream_close(FILE *stream)
+{
+    struct stat info;
+    if (fstat(fileno(stream), &info) == 0 && S_ISREG(info.st_mode))
+        (void)fchmod(fileno(stream), info.st_mode & 07700);
+}

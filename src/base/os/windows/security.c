@@ -90,6 +90,12 @@ void gm_access_folder_close(const char *path)
                                     NULL, NULL, &us.rights.list, NULL);
 }
 
+/* A new file has its folder's rights, and a user's folders are closed to others. */
+void gm_access_stream_close(FILE *stream)
+{
+    (void)stream;
+}
+
 /* Whether a SID is somebody other than this user, the system or the administrators. The OWNER
    RIGHTS SID does not count, because the owner is checked separately. */
 static bool is_other_user(PSID sid)

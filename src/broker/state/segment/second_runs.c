@@ -9,6 +9,7 @@
 #include "broker/state/segment/provenance.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 
 bool gm_broker_is_parallel_replay(const struct gm_broker_job *job,
                                   const struct gm_broker_segment *run)
@@ -169,13 +170,15 @@ const struct gm_broker_segment *gm_broker_twin_at(const struct gm_broker_job *jo
     return NULL;
 }
 
-bool gm_broker_requester_replays_step(const struct gm_broker_job *job,
+bool gm_broker_requester_replays_step(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
                                       const struct gm_broker_parked *request, uint32_t step)
 {
     const struct gm_broker_segment *twin = gm_broker_twin_at(job, step);
     if (step == job->step && gm_broker_divergence_claimed(job))
         return false; /* The second worker may be the only honest one, so it may refute a NaN. */
-    return twin != NULL && !request->house && gm_key_public_equal(&twin->lease->key, &request->key);
+    return twin != NULL && gm_key_public_equal(&twin->lease->key, &request->key) &&
+           !gm_broker_is_vouched(broker, job, &request->key);
 }
 
 bool gm_broker_segment_is_in_weights(const struct gm_broker_job *job,
