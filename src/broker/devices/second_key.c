@@ -341,8 +341,12 @@ static bool is_checking(const struct gm_broker *broker, const struct gm_key_publ
 uint64_t gm_broker_checker_absence_max_ms(const struct gm_broker *broker,
                                           const struct gm_broker_job *job)
 {
-    return job->segments.second.choice == GM_SECOND_WEIGHTED ? broker->config.segment_ms
-                                                             : broker->config.lease_ms_min;
+    enum { DILOCO_SILENCES = 4 };
+    if (job->segments.second.choice == GM_SECOND_WEIGHTED)
+        return broker->config.segment_ms;
+    /* An even draw is worth little, and all of a DiLoCo job's workers would wait with it. */
+    return gm_broker_is_diloco(job) ? DILOCO_SILENCES * gm_broker_silence_ms(&broker->config)
+                                    : broker->config.lease_ms_min;
 }
 
 bool gm_broker_checker_is_out(const struct gm_broker *broker, const struct gm_broker_job *job,
