@@ -169,13 +169,18 @@ Test(withheld, unconfirmed_checkpoints_do_not_evict_confirmed_ones)
 {
     save_every = 1;
     job_open(SECOND);
-    for (int step = 0; step < 2 + 2 * GM_SAVES_KEPT; step++) {
+    for (int step = 0; step < GM_SAVES_KEPT + 2; step++) {
         cr_assert(run_begin(&market, FIRST, &first));
         run_deliver(&market, &first);
-        if (step < 2)
-            cr_assert_eq(run_all(&market, SECOND), 1);
+        if (step >= GM_SAVES_KEPT)
+            continue;
+        cr_assert(run_begin(&market, SECOND, &twin));
+        run_deliver(&market, &twin);
     }
-    cr_assert(fetched(UINT64_MAX) == 2 && fetched(1) == 1);
+    cr_assert_eq(job_info().withheld_steps, 2);
+    cr_assert_eq(fetched(UINT64_MAX), GM_SAVES_KEPT);
+    for (int step = 1; step <= GM_SAVES_KEPT; step++)
+        cr_assert_eq(fetched((uint64_t)step), step);
 }
 
 Test(withheld, a_key_that_loses_the_operators_word_during_a_segment_gets_a_twin)

@@ -41,7 +41,7 @@ worker_start house --no-segments # for the first weights
 
 # While no device suits the job, its status says what it needs. Ctrl-C in `submit` leaves the job
 # running, and says so.
-start unfed submit "$dir/job.json" --set objective.record=rollouts.jsonl --out "$dir/single" --budget 100 \
+start unfed submit "$dir/job.json" --set objective.record=rollouts.jsonl --set verify.replicate=0.01 --out "$dir/single" --budget 100 \
     --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"
 until_true grep -q 'runs for as long as it is fed' "$dir/unfed.log"
 job=$(sed -n 's/.*job \([0-9a-f]*\) runs for.*/\1/p' "$dir/unfed.log")

@@ -94,6 +94,7 @@ def commands_start(market, names):
     """
     other = ["--workers", "../other.key.pub"]
     fed = [TESTS / "stored/rollouts1/job.json", "--set", "objective.record=rollouts.jsonl"]
+    fed += ["--set", "verify.replicate=0.01"]  # like the other jobs, since it has one worker
     commands = {
         **{name: ["submit", f"../{name}.json", *more, *other] for name, more in SUBMITS.items()},
         "submit --state": ["submit", "--state", "saved", *other],
