@@ -7,7 +7,7 @@
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
-spot_checks=yes
+export spot_checks=yes
 export LD_LIBRARY_PATH="${2%/*}" OCL_ICD_VENDORS=/dev/null
 unset CUDA_VISIBLE_DEVICES
 if "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; then

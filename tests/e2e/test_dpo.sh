@@ -6,7 +6,7 @@
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"
 market_open "$1"
-spot_checks=yes
+export spot_checks=yes
 
 base_make "$here"
 echo '{"eos_token": "<|im_end|>"}' >"$dir/base/tokenizer_config.json"

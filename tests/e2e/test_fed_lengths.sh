@@ -5,7 +5,7 @@
 # shellcheck disable=SC1091,SC2034,SC2154
 . "$(dirname "$0")/market.sh"
 market_open "$1"
-spot_checks=yes
+export spot_checks=yes
 stored=$(dirname "$0")/../stored/rollouts3
 cp "$stored"/* "$dir/"
 alone=$(cat "$stored/params")

@@ -39,7 +39,7 @@ job_tend() {
     ! job_over || return 0
     case $(job_text text) in
         *'its second key '*' is not connected'*)
-            [ "$(trials all few few)" = all ] || runs $forger || ask cancel "$job" >/dev/null 2>&1 ;;
+            [ "$(trials all few few)" = all ] || runs "$forger" || ask cancel "$job" >/dev/null 2>&1 ;;
         *'no other key is connected'* | *'other than the twin'*) [ -f "$dir/b.pid" ] || worker_start b ;;
     esac
     return 1

@@ -15,7 +15,7 @@
 . tests/service/lib.sh
 machine_isolate "$@"
 market_open "$1"
-spot_checks=yes
+export spot_checks=yes
 export LD_LIBRARY_PATH="${3%/*}:${2%/*}" OCL_ICD_VENDORS=/dev/null
 export GM_FAKE_CUDA_DEVICES=2 GM_FAKE_CUDA_CAPABILITY=61 GM_FAKE_CUDA_CARDS="$dir" GM_FAKE_NVML="$dir"
 unset CUDA_VISIBLE_DEVICES

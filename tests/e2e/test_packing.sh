@@ -5,7 +5,7 @@
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"
 market_open "$1"
-spot_checks=yes
+export spot_checks=yes
 
 base_make "$here"
 awk 'BEGIN { for (i = 0; i < 90; i++) printf "{\"prompt\": \"%d:\", \"completion\": \" %d\"}\n", i, i * i }' >"$dir/data.jsonl"

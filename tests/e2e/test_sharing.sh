@@ -9,7 +9,7 @@
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"
 market_open "$1"
-spot_checks=yes
+export spot_checks=yes
 driver=${3:-}
 
 cat >"$dir/config.json" <<END

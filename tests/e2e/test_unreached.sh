@@ -6,7 +6,7 @@
 # shellcheck source=tests/e2e/unreached.sh
 . "$(dirname "$0")/unreached.sh"
 market_open "$1"
-spot_checks=yes
+export spot_checks=yes
 wide_write
 train_alone wide
 wide_strand
