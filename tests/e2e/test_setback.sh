@@ -7,13 +7,13 @@
 market_open "$1"
 
 # Suspends the worker at a moment when it has reported steps whose weights the broker does not have
-# yet.
+# yet. Earlier steps must be stored, since fetch refuses untrained weights.
 stopped_ahead() {
     kill -STOP "$(pid_of "$1")"
     status=$(ask status "$job" --json)
     shown=$(echo "$status" | number_field step)
     stored=$(echo "$status" | sed -n 's/.*computing; the weights of step \([0-9]*\) are stored.*/\1/p')
-    [ -z "$stored" ] || [ "$shown" -le "$stored" ] || ! grep -q "\"step\":$shown," "$dir/watch.log" || return 0
+    [ "${stored:-0}" -eq 0 ] || [ "$shown" -le "$stored" ] || ! grep -q "\"step\":$shown," "$dir/watch.log" || return 0
     kill -CONT "$(pid_of "$1")"
     return 1
 }
