@@ -183,6 +183,32 @@ Test(withheld, unconfirmed_checkpoints_do_not_evict_confirmed_ones)
         cr_assert_eq(fetched((uint64_t)step), step);
 }
 
+/* The first key leaves the recheck of its disputed steps to others, and new keys leave a stalled
+   job to established ones. */
+Test(withheld, an_accused_key_and_a_new_one_do_not_wait_for_each_other)
+{
+    struct run next;
+    job_open(SECOND);
+    market.forged[SECOND] = 1;
+    cr_assert(run_begin(&market, FIRST, &first) && run_begin(&market, SECOND, &twin));
+    run_deliver(&market, &first);
+    run_deliver(&market, &twin);
+    market_wait(&market, 2, NULL);
+    cr_assert_gt(job_info().doubtful_steps, 0);
+    side_begin(&market, FIRST, &first);
+    run_answer(&market, &first);
+    side_begin(&market, SECOND, &twin);
+    run_answer(&market, &twin);
+    sides_decide(&market, &twin, &first, GM_QUERY_CHUNKS);
+    cr_assert(story_standing(&market.story, SECOND).banned);
+    bool begun = false;
+    for (int i = 0; i < 30 && !begun; i++) {
+        market_wait(&market, 2, NULL);
+        begun = run_begin(&market, THIRD, &next) || run_begin(&market, FIRST, &next);
+    }
+    cr_assert(begun && next.plan.purpose == GM_SEGMENT_TRAIN && next.plan.first == 0);
+}
+
 Test(withheld, a_key_that_loses_the_operators_word_during_a_segment_gets_a_twin)
 {
     job_open(SECOND);

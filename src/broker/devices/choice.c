@@ -234,11 +234,23 @@ static double step_delivery_ms(const struct gm_broker *broker, const struct gm_b
            gm_broker_upload_ms(broker, &request->key, request->slot, job->sizes.state_bytes);
 }
 
+/* Whether the suspect key may leave a recheck to this one. After a stall, new keys wait for an
+   established key, which therefore must not wait for them. */
+static bool may_replace_suspect(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                const struct gm_key_public *key)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    return !gm_key_public_equal(key, &all->suspect) &&
+           (all->stalls == 0 || gm_broker_is_diloco(job) ||
+            gm_broker_is_established(broker, job, key) ||
+            !gm_broker_is_established(broker, job, &all->suspect));
+}
+
 static void segment_supply_add(const struct gm_broker *broker, struct gm_broker_job *job,
                                const struct gm_broker_parked *request, double rate)
 {
     struct gm_broker_job_supply *supply = &job->segments.supply;
-    supply->others += !gm_key_public_equal(&request->key, &job->segments.suspect);
+    supply->others += may_replace_suspect(broker, job, &request->key);
     const bool claimed = gm_broker_divergence_claimed(job);
     /* A key that cannot take the next step is not counted, or others would be held back for it. */
     if (gm_broker_requester_replays_step(broker, job, request, job->step) ||
