@@ -361,7 +361,7 @@ static enum gm_status step_write(const struct feeding *f, const struct gm_fed_an
 }
 
 /* Writes the answers of the first `steps` steps. This is done for a cancelled job too, since it has
- * paid for them. */
+   paid for them. */
 static enum gm_status steps_write(const struct feeding *f, uint64_t steps,
                                   struct gm_json_lines *out, struct gm_error *err)
 {

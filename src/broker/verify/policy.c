@@ -50,8 +50,9 @@ void gm_broker_replay_draw(struct gm_broker *broker, struct gm_broker_job *job,
         task->replica = GM_BROKER_REPLICA_DUE;
     if (task->replica == GM_BROKER_REPLICA_DUE && gm_recipe_has_twins(&job->recipe)) {
         task->checker = gm_broker_pair_second(job, &lease->key);
+        /* The next update of the job's supply draws the missing second key, so it is due now. */
         if (gm_broker_is_nobody(&task->checker))
-            job->segments.supply.mono_ms = 0; /* its second key is drawn now */
+            job->segments.supply.mono_ms = 0;
     }
     job->news = true;
 }
