@@ -38,7 +38,7 @@ set(folders_peers hub text model data rollout python contracts)
 set(folders_market trust tlog s3 settlement proof attacks pricing job segment rules federated wire limits worker broker
   market e2e ssh service)
 set(folders_toolchains toolchains)
-set(folders_release api cli library fuzz guides tree)
+set(folders_release api cli own library fuzz guides tree)
 foreach(GM_TEST_PART ${GM_TEST_PARTS})
   foreach(folder ${folders_${GM_TEST_PART}})
     add_subdirectory(${folder})

@@ -25,7 +25,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
 
-from . import _data, _format1, _tables
+from . import _data, _format1, _scratch, _tables
 from ._errors import Error, error
 from ._library import Record, StrPath, logger
 from ._progress import Progress, interrupt_on_signals
@@ -325,13 +325,10 @@ def convert(
     folder = Path(parent, _folder_name(source, choice))
     try:
         if not (folder / _SOURCE_FILE).is_file():
-            work = Path(tempfile.mkdtemp(prefix=f".{folder.name}.", dir=parent))
-            try:
+            with _scratch.folder_in(parent) as work:
                 (work / "whole").mkdir(0o700)
                 _write(source, work / "whole", progress)
                 (work / "whole").rename(folder)
-            finally:
-                shutil.rmtree(work)
         with contextlib.suppress(OSError):  # The folder may be another user's, or read-only.
             folder.chmod(0o700)
     except OSError as cause:

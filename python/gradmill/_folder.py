@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import filecmp
 import itertools
 import json
@@ -18,6 +19,7 @@ from ._library import call, options, text
 _NAMES = ("job.json", "data.jsonl", "validation.jsonl")
 # This file records the size and mtime of each file that we wrote. No other file is ever replaced.
 _LIST = ".gradmill-written.json"
+_ASIDE = "gradmill-old-"
 _RUN_RECORDS = (
     *("state/checkpoint.cbor", "state/run.json", "provenance.json"),
     *("rollouts.jsonl", "submission.txt", "sweep.json"),
@@ -102,9 +104,9 @@ class Files:
             elif listed.get(path.name) != _size_and_mtime(path):
                 continue
             elif path.parent == self._folder:
-                # The library removes state/ when a run finishes, so a crash here leaves no litter.
+                # The library removes these when a run finishes, so a crash leaves no litter.
                 (self._folder / "state").mkdir(exist_ok=True)
-                self._aside[path] = path.replace(self._folder / "state" / f"old-{path.name}")
+                self._aside[path] = path.replace(self._folder / "state" / (_ASIDE + path.name))
             else:
                 self._aside[path] = path.replace(path.with_name(f"old-{path.name}"))
 
@@ -118,9 +120,12 @@ class Files:
         # A run of an earlier release has its rows in its own folder, and may have no other.
         is_here = name in self._listed() and (self._folder / name).exists()
         scratch = self._folder if is_here else self._destination(name)
-        partial = scratch / f".{name}.{uuid.uuid4().hex}"
+        # The library removes a file of such a name once nobody has it locked.
+        partial = scratch / f".{name}.gradmill-draft-{uuid.uuid4().hex[:6]}"
         try:
             with partial.open("xb") as file:
+                with contextlib.suppress(OSError):  # Some file systems have no locks.
+                    fcntl.flock(file, fcntl.LOCK_EX)
                 yield file
             for path in _numbered_paths(self._folder, name):
                 if not os.path.lexists(path):

@@ -17,6 +17,7 @@ from ._progress import Callback, Progress
 
 TRAIN_OPTIONS = (
     *("keep_checkpoints", "merge", "half", "overwrite", "profile_out", "ssh", "vouch"),
+    "forget_options",
     *_batch.OPTIONS,
     *_job.DEVICE_OPTIONS,
 )
@@ -116,6 +117,8 @@ def train(
     stopped = _stopped_run_read(folder) if resume else {}
     given = {name: value for name, value in settings.items() if value is not None}
     settings = {**settings, **stopped.get("options", {}), **given}
+    if stopped:  # Its options are merged here, where `half=False` can override one.
+        settings["forget_options"] = True
     of_keywords = job is None
     if resume and job is None and not settings.keys() & {"base", "data", "set"}:
         last = folder / Path(stopped.get("job_file", "")).name

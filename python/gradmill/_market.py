@@ -246,8 +246,8 @@ class Job:
         watch = Progress(progress, cancel, on_event)
         settings.setdefault("rewards", self._rewards)
         result = watch.call("job_fetch", *self._job, options({**settings, "out": folder}))
-        if (folder / "job.json").exists():
-            logger.warning("%s had another run: its job.json and best/ are not this job's", folder)
+        if settings.get("overwrite") and (folder / "job.json").exists():
+            logger.warning("%s had another run: its job.json is not this job's", folder)
         params = result.get("params", "")
         return Run(folder, params, result["step"], None, list(self._history), result)
 

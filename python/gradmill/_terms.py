@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-_SWITCHES = "resume overwrite merge half truncate keep wait chat match gguf"
+_SWITCHES = "resume forget-options overwrite merge half truncate keep wait chat match gguf"
 _VALUES = (
     "out base keep-checkpoints device threads memory host-memory reserve-memory window tokens "
     "temperature top-k top-p seed budget max-price redo workers revision rewards "

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/own/draft.h"
 #include "base/text.h"
 
 enum gm_status gm_file_read(const char *path, struct gm_buf *out, struct gm_error *err)
@@ -33,15 +34,9 @@ enum gm_status gm_file_writer_open(struct gm_file_writer *writer, const char *pa
                                    gm_file_mode mode, struct gm_error *err)
 {
     *writer = (struct gm_file_writer){0};
-    size_t size = strlen(path) + sizeof ".XXXXXX";
-    writer->path = gm_mem_copy_text(path);
-    writer->temporary = gm_mem_new(size, 1);
-    if (writer->path == NULL || writer->temporary == NULL) {
-        gm_file_writer_discard(writer);
+    if ((writer->path = gm_mem_copy_text(path)) == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", path);
-    }
-    (void)snprintf(writer->temporary, size, "%s.XXXXXX", path);
-    const enum gm_status status = gm_file_open_unique(writer->temporary, path, &writer->file, err);
+    const enum gm_status status = gm_draft_open(path, &writer->temporary, &writer->file, err);
     if (status == GM_OK)
         gm_file_mode_set(writer->file, mode);
     else
@@ -52,13 +47,15 @@ enum gm_status gm_file_writer_open(struct gm_file_writer *writer, const char *pa
 enum gm_status gm_file_writer_write(struct gm_file_writer *writer, const void *data,
                                     size_t size_bytes, struct gm_error *err)
 {
-    return gm_file_write_all(writer->file, data, size_bytes, err);
+    return gm_error_reword(err, gm_file_write_all(writer->file, data, size_bytes, err),
+                           writer->path, "cannot write");
 }
 
 enum gm_status gm_file_writer_commit(struct gm_file_writer *writer, struct gm_error *err)
 {
     assert(writer->path != NULL && writer->temporary != NULL); /* open, and not yet ended */
-    enum gm_status status = gm_file_sync(writer->file, err);
+    enum gm_status status =
+        gm_error_reword(err, gm_file_sync(writer->file, err), writer->path, "cannot write");
     if (status == GM_OK)
         status = gm_path_rename(writer->temporary, writer->path, err);
     if (status == GM_OK) {
@@ -72,11 +69,10 @@ enum gm_status gm_file_writer_commit(struct gm_file_writer *writer, struct gm_er
 
 void gm_file_writer_discard(struct gm_file_writer *writer)
 {
-    if (writer->file != NULL) {
-        gm_file_close(&writer->file);
-        if (writer->temporary != NULL)
-            gm_path_discard(writer->temporary);
-    }
+    /* Once the draft is closed, its name may be another writer's. */
+    if (writer->file != NULL && writer->temporary != NULL)
+        gm_path_discard(writer->temporary);
+    gm_file_close(&writer->file);
     gm_mem_free(writer->temporary);
     gm_mem_free(writer->path);
     *writer = (struct gm_file_writer){0};
@@ -93,6 +89,20 @@ enum gm_status gm_file_write(const char *path, gm_file_mode mode, struct gm_byte
         return status;
     }
     return gm_file_writer_commit(&writer, err);
+}
+
+enum gm_status gm_file_create(const char *path, gm_file_mode mode, struct gm_bytes content,
+                              struct gm_error *err)
+{
+    struct gm_buf there;
+    if (!gm_path_is_taken(path))
+        return gm_file_write(path, mode, content, err);
+    gm_buf_init(&there, content.size_bytes);
+    const bool same = gm_path_is_file(path) && gm_file_read(path, &there, NULL) == GM_OK &&
+                      gm_bytes_equal(gm_buf_view(&there), content);
+    gm_buf_fini(&there);
+    return same ? GM_OK
+                : gm_error_set(err, GM_EXISTS, "%s: exists already, with other content", path);
 }
 
 enum gm_status gm_file_room_check(struct gm_file *file, const char *path, uint64_t size_bytes,
@@ -161,6 +171,13 @@ char *gm_path_join(const char *folder, const char *name)
     if (path != NULL)
         (void)snprintf(path, size, "%s%s%s", folder, is_root ? "" : "/", name);
     return path;
+}
+
+char *gm_path_make(char out[static GM_PATH_MAX], const char *folder, const char *name)
+{
+    if (snprintf(out, GM_PATH_MAX, "%s/%s", folder, name) >= GM_PATH_MAX)
+        out[0] = '\0';
+    return out;
 }
 
 char *gm_path_folder(const char *path)

@@ -11,10 +11,14 @@
 /* Appends the whole file to `out`; GM_LIMIT when it is longer than the buffer may grow. */
 enum gm_status gm_file_read(const char *path, struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
 
-/* Writes a temporary file beside `path`, syncs it, renames it, syncs the folder. On failure the
-   temporary file is removed and what stood under `path` is untouched. */
+/* Writes a draft (own/draft.h) beside `path`, syncs it, renames it, syncs the folder. On failure
+ * the draft is removed and what stood under `path` is untouched. */
 enum gm_status gm_file_write(const char *path, gm_file_mode mode, struct gm_bytes content,
                              struct gm_error *err) GM_MUST_USE;
+
+/* Does the same, but replaces nothing. GM_EXISTS: the file is there with other content. */
+enum gm_status gm_file_create(const char *path, gm_file_mode mode, struct gm_bytes content,
+                              struct gm_error *err) GM_MUST_USE;
 
 /* The same for content that is produced in parts: open, write..., then commit or discard. */
 struct gm_file_writer {
@@ -46,5 +50,8 @@ enum gm_status gm_dir_make(const char *path, gm_file_mode mode, struct gm_error 
 /* "folder/name" on the heap, NULL without memory; the folder part of a path likewise. */
 char *gm_path_join(const char *folder, const char *name) GM_MUST_USE;
 char *gm_path_folder(const char *path) GM_MUST_USE;
+/* Writes "folder/name" into `out`, and returns that. A path that is too long becomes "", on which
+   every file operation fails. */
+char *gm_path_make(char out[static GM_PATH_MAX], const char *folder, const char *name);
 
 #endif

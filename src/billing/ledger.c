@@ -56,7 +56,7 @@ static enum gm_status posting_save(const struct account *account, uint64_t numbe
     char *path = gm_path_join(account->keep, name);
     if (path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status = gm_file_write(path, 0600, token, err);
+    enum gm_status status = gm_file_create(path, 0600, token, err);
     gm_mem_free(path);
     return status;
 }

@@ -1,21 +1,22 @@
 #include "buyer/feed_best.h"
 
-#include <math.h>
-
-#include "base/file.h"
-#include "base/scratch.h"
 #include "buyer/fetch.h"
-#include "model/pretrained.h"
-#include "train/local/saver.h"
-#include "train/result/result_files.h"
+#include "train/result/checkpoints.h"
+#include "train/result/run_facts.h"
 
-/* A path that is too long becomes "", which no call accepts. */
-static const char *path_make(char out[static GM_PATH_MAX], const struct gm_submission *submission,
-                             const char *name)
+enum { POLL_MS = 250 };
+
+/* The user may be fetching into the folder, which is no reason to leave the job. */
+static enum gm_status folder_await(const struct gm_submission *submission,
+                                   struct gm_result_folder *folder, struct gm_error *err)
 {
-    if (snprintf(out, GM_PATH_MAX, "%s/%s", submission->folder, name) >= GM_PATH_MAX)
-        out[0] = '\0';
-    return out;
+    enum gm_status status;
+    while ((status = gm_result_folder_open(folder, submission->folder, err)) == GM_BUSY) {
+        (void)gm_result_folder_close(folder, status, err);
+        if (!gm_transfer_wait(&submission->buyer->market.transfer, POLL_MS))
+            return gm_error_set(err, GM_CANCELLED, "stopped");
+    }
+    return status;
 }
 
 /* A crash before the last rename is harmless, since the job waits and the next submit saves the
@@ -23,24 +24,12 @@ static const char *path_make(char out[static GM_PATH_MAX], const struct gm_submi
 enum gm_status gm_feed_best_save(const struct gm_submission *submission, uint32_t step,
                                  const struct gm_reward_history *rewards, struct gm_error *err)
 {
-    char path[GM_PATH_MAX], fresh[GM_PATH_MAX], aside[GM_PATH_MAX];
-    const struct gm_best best = gm_run_best_reward(rewards);
-    if (gm_path_exists(path_make(path, submission, "best")) &&
-        !gm_pretrained_has(path, "checkpoint.json"))
-        return gm_error_set(err, GM_EXISTS,
-                            "%s: exists, and is not a checkpoint of gradmill; move it away", path);
-    gm_tree_remove(path_make(fresh, submission, ".best-new"));
-    gm_tree_remove(path_make(aside, submission, ".best-old"));
-    GM_TRY(
-        gm_buyer_checkpoint_fetch(submission->buyer, submission->job, step, rewards, fresh, err));
-    GM_TRY(gm_checkpoint_note_write(fresh, &submission->composed->recipe_name, best.step, NAN,
-                                    -best.loss, err));
-    enum gm_status status = gm_result_file_move(path, aside, err);
+    struct gm_result_folder folder;
+    enum gm_status status = folder_await(submission, &folder, err);
     if (status == GM_OK)
-        status = gm_path_rename(fresh, path, err);
-    GM_TRY(gm_error_reword(err, status, path, "cannot replace"));
-    gm_tree_remove(aside);
-    return gm_path_name_sync(path, err);
+        status =
+            gm_buyer_best_fetch(submission->buyer, submission->job, step, rewards, &folder, err);
+    return gm_result_folder_close(&folder, status, err);
 }
 
 bool gm_feed_best_is_saved(const char *folder, const struct gm_reward_history *rewards)
@@ -52,11 +41,17 @@ bool gm_feed_best_is_saved(const char *folder, const struct gm_reward_history *r
 void gm_feed_best_stale_remove(const struct gm_submission *submission,
                                const struct gm_reward_history *rewards)
 {
-    char path[GM_PATH_MAX];
+    struct gm_result_folder folder;
+    struct gm_error why;
     if (gm_reward_best_read(submission->folder).step == 0 ||
         gm_feed_best_is_saved(submission->folder, rewards))
         return;
-    gm_tree_remove(path_make(path, submission, "best"));
+    enum gm_status status = folder_await(submission, &folder, &why);
+    if (status == GM_OK)
+        status = gm_checkpoint_remove(&folder, "best", &why);
+    (void)gm_result_folder_close(&folder, GM_CANCELLED, NULL); /* That status keeps downloads. */
     gm_call_log(submission->buyer->call, GM_LOG_WARN,
-                "%s was removed, because the job has gone back to before its step", path);
+                "%s/best %s, because the job has gone back to before its step%s%s",
+                submission->folder, status == GM_OK ? "was removed" : "is void",
+                status == GM_OK ? "" : ": ", status == GM_OK ? "" : why.text);
 }

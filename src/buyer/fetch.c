@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "buyer/calls.h"
 #include "buyer/feed_best.h"
+#include "buyer/folder.h"
 #include "buyer/job_json.h"
 #include "buyer/job_page.h"
 #include "buyer/options.h"
@@ -24,7 +25,6 @@
 #include "train/result/result_finish.h"
 #include "train/run/loss_log.h"
 #include "train/run/origin.h"
-#include "train/run/outdir.h"
 #include "train/run/rewards.h"
 #include "train/run/states.h"
 
@@ -274,25 +274,28 @@ static enum gm_status result_facts_write(struct gm_buyer *buyer, const struct gm
 
 /* ---- fetching ---- */
 
-enum gm_status gm_buyer_checkpoint_fetch(struct gm_buyer *buyer,
-                                         const uint8_t id[static GM_ID_BYTES], uint32_t step,
-                                         const struct gm_reward_history *rewards, const char *dir,
-                                         struct gm_error *err)
+enum gm_status gm_buyer_best_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
+                                   uint64_t step, const struct gm_reward_history *rewards,
+                                   struct gm_result_folder *folder, struct gm_error *err)
 {
     struct gm_fetched fetched;
     struct gm_job_view view;
     struct claim claim;
     GM_TRY(provenance_gather(buyer, id, step, &claim, err));
-    char *folder = gm_path_folder(dir);
-    enum gm_status status = gm_market_fetch(&buyer->market, id, step, dir, &fetched, err);
+    enum gm_status status =
+        gm_market_fetch(&buyer->market, id, step, folder, "best", &fetched, err);
     if (status == GM_OK)
         status = gm_job_view_get(&buyer->market, id, &view, err);
     if (status == GM_OK) {
         struct gm_run_facts facts = run_facts_collect(&fetched, rewards);
-        status = result_facts_write(buyer, &fetched, &view, &claim, &facts,
-                                    folder != NULL ? folder : dir, dir, NULL, err);
+        facts.half = rewards == NULL && gm_args_has(&buyer->call->args, "--half");
+        status = result_facts_write(buyer, &fetched, &view, &claim, &facts, folder->out,
+                                    folder->fresh, NULL, err);
+        if (status == GM_OK)
+            status = gm_checkpoint_publish(folder, "best", &fetched.job_hash, facts.step,
+                                           facts.loss_validation,
+                                           rewards != NULL ? -facts.best.loss : NAN, err);
     }
-    gm_mem_free(folder);
     provenance_fini(&claim);
     gm_fetched_fini(&fetched);
     return status;
@@ -321,20 +324,25 @@ static void rewards_read(struct gm_call *call, const struct gm_fetched *fetched,
 }
 
 static enum gm_status result_folder_finish(struct gm_buyer *buyer, const struct gm_fetched *fetched,
-                                           const struct claim *claim, const char *dir,
+                                           const struct claim *claim,
+                                           struct gm_result_folder *folder,
                                            const struct gm_job_view *view,
                                            struct gm_reward_history *rewards,
                                            struct gm_result_notes *notes, struct gm_error *err)
 {
     struct gm_call *call = buyer->call;
+    const char *dir = folder->out;
     rewards_read(call, fetched, dir, view->job, rewards);
     struct gm_run_facts facts = run_facts_collect(fetched, rewards);
     facts.merge = gm_args_has(&call->args, "--merge");
     facts.half = gm_args_has(&call->args, "--half");
+    GM_TRY(result_facts_write(buyer, fetched, view, claim, &facts, rewards_folder(call, dir),
+                              folder->fresh, notes, err));
+    GM_TRY(gm_buyer_folder_take_over(call, folder, view->job, &fetched->job_hash, err));
+    gm_buyer_page_save(buyer, view->job, dir);
     log_write(fetched, rewards, dir);
-    GM_TRY(result_facts_write(buyer, fetched, view, claim, &facts, rewards_folder(call, dir), dir,
-                              notes, err));
     GM_TRY(loss_plot_space_check(dir, err));
+    GM_TRY(gm_result_folder_publish(folder, &notes->warnings, err));
     gm_call_warn(call, &notes->warnings);
     if (gm_result_files_lack_vision_tower(dir))
         gm_call_log(
@@ -468,10 +476,24 @@ static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetc
                                     view);
 }
 
-static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
-                                    uint64_t step, const char *dir, json_t **out,
+/* A broker deletes a result some time after its fetch, so better weights than the last come with
+   it. A pool fetches its subfolders itself. */
+static bool best_is_due(struct gm_buyer *buyer, const struct gm_job_view *view,
+                        const struct gm_fetched *last, const char *dir)
+{
+    const struct gm_best best = gm_best_find(&last->recipe, gm_buf_view(&last->curve), UINT32_MAX);
+    const enum gm_checkpoint_owner owner = gm_checkpoint_owner(dir, "best", &last->job_hash);
+    return !buyer->is_private && !last->recipe.fed && view->state != GM_JOB_RUNNING &&
+           best.step != 0 && best.step < last->step &&
+           (owner == GM_CHECKPOINT_MISSING || owner == GM_CHECKPOINT_OF_JOB) &&
+           broker_has_best_weights(&buyer->market, view->job, best.step);
+}
+
+static enum gm_status claimed_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
+                                    uint64_t step, struct gm_result_folder *folder, json_t **out,
                                     struct gm_error *err)
 {
+    const char *dir = folder->out;
     struct gm_market *market = &buyer->market;
     struct gm_fetched fetched = {.step = 0};
     struct claim claim;
@@ -479,7 +501,6 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
     struct gm_reward_history rewards = {.count = 0};
     /* The weights may become suspect, or be cleared, during the download. */
     struct gm_job_view before, after;
-    GM_TRY(gm_outdir_idle_check(buyer->call, dir, err));
     GM_TRY(gm_job_view_get(market, id, &before, err));
     if (before.fed == GM_FED_PROMPTS)
         return gm_error_set(
@@ -491,27 +512,42 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
                             "weights are in best/, in the folder of the job's submit");
     enum gm_status status = provenance_gather(buyer, id, step, &claim, err);
     if (status == GM_OK)
-        status = gm_market_fetch(market, id, step, dir, &fetched, err);
-    if (status == GM_OK)
-        status = gm_submission_other_move_aside(buyer->call, dir, id, err);
+        status = gm_market_fetch(market, id, step, folder, "", &fetched, err);
     if (status == GM_OK && step == UINT64_MAX)
         older_weights_warn(buyer->call, &before, fetched.step);
     if (status == GM_OK)
         status = gm_job_view_get(market, id, &after, err);
     const struct gm_job_view *worse = before.doubt_kept ? &before : &after;
     if (status == GM_OK)
-        status = result_folder_finish(buyer, &fetched, &claim, dir, worse, &rewards, &notes, err);
-    if (status == GM_OK)
-        gm_buyer_page_save(buyer, id, dir);
-    if (status == GM_OK)
         status = gm_job_view_usable(worse, fetched.step, err);
+    if (status == GM_OK)
+        status =
+            result_folder_finish(buyer, &fetched, &claim, folder, worse, &rewards, &notes, err);
+    const bool takes_best =
+        status == GM_OK && step == UINT64_MAX && best_is_due(buyer, &before, &fetched, dir);
+    if (takes_best)
+        status = gm_buyer_best_fetch(buyer, id, GM_STATE_BEST, NULL, folder, err);
     if (status == GM_OK &&
         (*out = result_make(buyer, &fetched, dir, worse, &rewards, notes.update_kept)) == NULL)
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (status == GM_OK && takes_best)
+        (void)json_object_set_new(*out, "best_path",
+                                  gm_text_json(gm_path_make((char[GM_PATH_MAX]){0}, dir, "best")));
     provenance_fini(&claim);
     gm_reward_history_fini(&rewards);
     gm_fetched_fini(&fetched);
     return failure_explain(&before, status, err);
+}
+
+static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
+                                    uint64_t step, const char *dir, json_t **out,
+                                    struct gm_error *err)
+{
+    struct gm_result_folder folder = {.is_open = false};
+    enum gm_status status = gm_buyer_folder_open(buyer->call, id, dir, &folder, err);
+    if (status == GM_OK)
+        status = claimed_fetch(buyer, id, step, &folder, out, err);
+    return gm_result_folder_close(&folder, status, err);
 }
 
 enum gm_status gm_buyer_weights_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],

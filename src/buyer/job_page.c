@@ -34,8 +34,7 @@ void gm_buyer_page_save(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BY
     char *path = gm_path_join(dir, "job.html");
     if (path == NULL)
         return;
-    gm_path_discard(path);
-    (void)gm_dir_remove(path, NULL);
+    gm_path_discard(path); /* If the new page fails, none is better than an old one. */
     if (page_write(&buyer->market, id, path, &why) != GM_OK)
         gm_call_log(buyer->call, GM_LOG_WARN, "job.html was not written: %s", why.text);
     gm_mem_free(path);

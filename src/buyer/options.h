@@ -35,6 +35,7 @@
     {"--dry-run", NULL, "quote cost and time, without uploading or submitting anything", NULL}
 #define GM_FETCH_OPTIONS                                                                           \
     {"--out", "DIR", "the folder for model.safetensors and config.json", NULL},                    \
+    {"--overwrite", NULL, "replace another job's result in DIR", NULL},                            \
     {"--best", NULL, "download the weights with the lowest validation loss", NULL},                \
     {"--step", "N", "download the weights after this step, if the broker keeps them", NULL},       \
     {"--job", "FILE", "for provenance.json: the job file, if it was submitted elsewhere", NULL},   \

@@ -5,15 +5,25 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/own/own.h"
+#include "base/text.h"
+#include "buyer/folder.h"
 #include "model/pretrained.h"
 #include "train/result/model_card.h"
-#include "train/result/result_files.h"
 #include "train/run/origin.h"
 #include "trust/random.h"
 
 enum { SUBMISSION_BYTES = 128 + GM_ORDER_NAME_MAX };
 
 static const char submission_name[] = GM_SUBMISSION_FILE, settings_name[] = "submitted-job.json";
+
+static const struct gm_own submission_files[] = {
+    {settings_name, .begins = "{*\"model\": {*"},
+    {settings_name, .beside = submission_name},
+    {"submitted-inputs.json", .begins = "{*\"job\": {*"},
+    {"submitted-inputs.json", .beside = submission_name},
+    {.name = NULL},
+};
 
 static enum gm_status text_write(const struct gm_submission *submission, const char *name,
                                  const char *text, struct gm_error *err)
@@ -151,6 +161,9 @@ enum gm_status gm_submission_open(struct gm_submission *submission, const char *
     char hex[GM_JOB_HEX_SIZE];
     GM_TRY(gm_dir_make(submission->folder, 0777, err));
     GM_TRY(submission_read(submission, has_results, err));
+    GM_TRY(gm_own_check(submission->folder, submission_files, NULL, err));
+    if (submission->is_new && submission->composed->recipe.fed != GM_FED_PROMPTS)
+        GM_TRY(gm_buyer_folder_try(submission->composed, submission->folder, err));
     if (given_id != NULL && strcmp(given_id, submission->id) != 0) {
         gm_hex_encode(hex, submission->job, GM_ID_BYTES);
         if (job_runs(submission))
@@ -207,25 +220,18 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
     return GM_OK;
 }
 
-static enum gm_status file_rename_to_old(const char *folder, const char *name, struct gm_error *err)
+/* The files are renamed, since they may be the only record of a job that still runs. */
+enum gm_status gm_submission_move_aside(const char *folder, struct gm_error *err)
 {
-    char path[GM_PATH_MAX], aside[GM_PATH_MAX + sizeof ".old"];
-    (void)snprintf(path, sizeof path, "%s/%s", folder, name);
-    (void)snprintf(aside, sizeof aside, "%s.old", path);
-    return gm_error_reword(err, gm_result_file_move(path, aside, err), path, "cannot rename");
-}
-
-enum gm_status gm_submission_other_move_aside(struct gm_call *call, const char *folder,
-                                              const uint8_t job[static GM_ID_BYTES],
-                                              struct gm_error *err)
-{
-    uint8_t named[GM_ID_BYTES];
-    char hex[GM_JOB_HEX_SIZE];
-    if (!gm_job_of_folder(folder, named) || memcmp(named, job, sizeof named) == 0)
-        return GM_OK;
-    gm_hex_encode(hex, named, sizeof named);
-    gm_call_log(call, GM_LOG_WARN, "%s was the folder of job %s, and no longer stands for it",
-                folder, hex);
-    GM_TRY(file_rename_to_old(folder, settings_name, err));
-    return file_rename_to_old(folder, submission_name, err);
+    const char *const names[] = {settings_name, submission_name};
+    char path[GM_PATH_MAX], aside[GM_PATH_MAX];
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        (void)gm_path_make(aside, folder, names[i]);
+        do
+            gm_text_append(aside, sizeof aside, ".old");
+        while (gm_path_is_taken(aside));
+        if (gm_path_exists(gm_path_make(path, folder, names[i])))
+            GM_TRY(gm_error_reword(err, gm_path_rename(path, aside, err), path, "cannot rename"));
+    }
+    return GM_OK;
 }

@@ -32,10 +32,8 @@ bool gm_submission_matches_job(const char *folder, const struct gm_hash *recipe,
 /* Returns the version of the job that was submitted from `folder`, or 0 if there is none or
    `folder` is NULL. */
 uint64_t gm_submission_version_find(const char *folder);
-/* Renames another job's submission files to *.old, since the folder now has this job's weights. */
-enum gm_status gm_submission_other_move_aside(struct gm_call *call, const char *folder,
-                                              const uint8_t job[static GM_ID_BYTES],
-                                              struct gm_error *err) GM_MUST_USE;
+/* Renames the submission's files to *.old, when the folder gets another job's weights. */
+enum gm_status gm_submission_move_aside(const char *folder, struct gm_error *err) GM_MUST_USE;
 /* Submits the job, or attaches to it if it was submitted before. */
 enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_market_budget budget,
                                   struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;

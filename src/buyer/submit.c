@@ -11,7 +11,6 @@
 #include "model/pretrained.h"
 #include "train/result/result_files.h"
 #include "train/run/origin.h"
-#include "train/run/outdir.h"
 #include "train/run/rewards.h"
 
 const struct gm_option gm_submit_options[] = {GM_SUBMIT_OPTIONS, {NULL, NULL, NULL, NULL}};
@@ -72,7 +71,7 @@ struct submission {
 
 /* Refuses a folder that has weights, even the job's own: a broker that has removed the job would
    train it again, and `train` may have used the folder since. */
-static enum gm_status folder_check(struct gm_call *call, const char *folder, struct gm_error *err)
+static enum gm_status folder_check(const char *folder, struct gm_error *err)
 {
     char *weights = gm_result_weights_path(folder);
     const bool found = weights == NULL || gm_path_exists(weights);
@@ -82,7 +81,7 @@ static enum gm_status folder_check(struct gm_call *call, const char *folder, str
                             "%s has a model already: give --out another folder, or use `fetch` and "
                             "`verify` for a finished job",
                             folder);
-    return gm_outdir_idle_check(call, folder, err);
+    return GM_OK;
 }
 
 static enum gm_status job_send(void *ctx, const struct gm_composed *composed, uint32_t first_step,
@@ -99,7 +98,7 @@ static enum gm_status job_send(void *ctx, const struct gm_composed *composed, ui
         gm_origin_broker_record(&composed->recipe_name, s->sent->id, &s->buyer->market.broker);
         return GM_OK;
     }
-    GM_TRY(folder_check(s->buyer->call, recorded.folder, err));
+    GM_TRY(folder_check(recorded.folder, err));
     GM_TRY(gm_submission_open(&recorded, s->budget->id,
                               gm_pretrained_has(recorded.folder, "config.json"), err));
     s->awaited = true;

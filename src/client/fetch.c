@@ -14,11 +14,14 @@
 #include "source/market_source.h"
 #include "train/result/file_hash.h"
 #include "train/result/result_files.h"
+#include "train/result/result_folder.h"
 
 enum { CONFIG_BYTES_MAX = 256 << 20 }; /* with a tokenizer inside */
 
 struct fetch {
     struct gm_market *market;
+    struct gm_result_folder *folder;
+    const char *name; /* of the subfolder, or "" */
     struct gm_recipe recipe;
     struct gm_program *gradient; /* its first inputs are the parameters, with names and shapes */
     struct gm_job_view job;      /* as it was before `state` was asked for */
@@ -168,20 +171,6 @@ static bool is_adapter(const struct fetch *fetch)
            strncmp(fetch->gradient->inputs[0].name, peft, strlen(peft)) == 0;
 }
 
-/* An earlier adapter in the folder would be loaded instead of a whole model. */
-static enum gm_status adapter_set_aside(const char *dir, struct gm_error *err)
-{
-    const char *const names[] = {gm_adapter_config_file, gm_adapter_weights_file};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        char from[GM_PATH_MAX], to[GM_PATH_MAX];
-        if (snprintf(from, sizeof from, "%s/%s", dir, names[i]) >= GM_PATH_MAX ||
-            snprintf(to, sizeof to, "%s/%s.old", dir, names[i]) >= GM_PATH_MAX)
-            return gm_error_set(err, GM_LIMIT, "%s: the path is too long", dir);
-        GM_TRY(gm_error_reword(err, gm_result_file_move(from, to, err), from, "cannot rename"));
-    }
-    return GM_OK;
-}
-
 static bool state_is_current(const struct fetch *fetch)
 {
     const struct gm_state_view *state = &fetch->state;
@@ -207,26 +196,27 @@ static enum gm_status download_approve(void *ctx, struct gm_error *err)
     return gm_error_set(err, GM_BUSY, "the job has gone back during the download: fetch again");
 }
 
-static enum gm_status files_write(struct fetch *fetch, const char *dir, struct gm_hash *name,
-                                  struct gm_error *err)
+/* Weights that the folder has already are linked as the download, which then only checks them. The
+   download keeps its own name where it can, so that a failure in the later work does not cost it.
+ */
+static enum gm_status files_write(struct fetch *fetch, struct gm_hash *params, struct gm_error *err)
 {
+    struct gm_result_folder *folder = fetch->folder;
     const struct gm_weights_list weights = {fetch->recipe.param_count, fetch->gradient->inputs,
                                             fetch->state.roots, download_approve, fetch};
-    GM_TRY(gm_dir_make(dir, 0755, err));
-    GM_TRY(config_write(fetch, dir, err));
-    char *model =
-        gm_path_join(dir, is_adapter(fetch) ? gm_adapter_weights_file : "model.safetensors");
-    enum gm_status status = model != NULL
-                                ? gm_weights_file_fetch(fetch->market, weights, model, err)
-                                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    if (status == GM_OK && !is_adapter(fetch))
-        status = adapter_set_aside(dir, err);
-    if (status == GM_OK)
-        status = sites_write(fetch, dir, err);
-    if (status == GM_OK)
-        status = gm_file_hash(model, name, err);
-    gm_mem_free(model);
-    return status;
+    char download[GM_PATH_MAX], target[GM_PATH_MAX], path[GM_PATH_MAX];
+    GM_TRY(gm_result_folder_begin(folder, fetch->name[0] == '\0', err));
+    GM_TRY(config_write(fetch, folder->fresh, err));
+    if (fetch->name[0] == '\0')
+        GM_TRY(gm_result_folder_check(folder, err));
+    const char *file = is_adapter(fetch) ? gm_adapter_weights_file : "model.safetensors";
+    (void)!gm_path_link(gm_path_make(path, gm_path_make(target, folder->out, fetch->name), file),
+                        gm_result_download_path(folder, fetch->name, download), NULL);
+    GM_TRY(gm_weights_file_fetch(fetch->market, weights, download, err));
+    if (gm_path_link(download, gm_path_make(path, folder->fresh, file), NULL) != GM_OK)
+        GM_TRY(gm_path_rename(download, path, err));
+    GM_TRY(sites_write(fetch, folder->fresh, err));
+    return gm_file_hash(path, params, err);
 }
 
 /* The losses of unconfirmed steps rest on one key too. A point has a step's training loss, and then
@@ -242,8 +232,7 @@ static void withheld_losses_cut(const struct gm_job_view *job, uint64_t fetched_
 }
 
 static enum gm_status all_fetch(struct fetch *fetch, const uint8_t id[static GM_ID_BYTES],
-                                uint64_t step, const char *dir, struct gm_fetched *out,
-                                struct gm_error *err)
+                                uint64_t step, struct gm_fetched *out, struct gm_error *err)
 {
     GM_TRY(gm_job_view_get(fetch->market, id, &fetch->job, err));
     GM_TRY(gm_state_view_get(fetch->market, id, step, &fetch->state, err));
@@ -254,7 +243,7 @@ static enum gm_status all_fetch(struct fetch *fetch, const uint8_t id[static GM_
     GM_TRY(gm_job_view_usable(&fetch->job, fetch->state.step, err));
     GM_TRY(recipe_get(fetch, err));
     GM_TRY(gradient_get(fetch, err));
-    GM_TRY(files_write(fetch, dir, &out->params, err));
+    GM_TRY(files_write(fetch, &out->params, err));
     const struct gm_recipe inner = gm_diloco_inner(&fetch->recipe); /* it has the learning rates */
     GM_TRY(program_get(fetch, &inner.update_program, &out->update, err));
     GM_TRY(gm_job_points_get(fetch->market, id, 0, &out->curve, err));
@@ -263,13 +252,13 @@ static enum gm_status all_fetch(struct fetch *fetch, const uint8_t id[static GM_
 }
 
 enum gm_status gm_market_fetch(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                               uint64_t step, const char *dir, struct gm_fetched *out,
-                               struct gm_error *err)
+                               uint64_t step, struct gm_result_folder *folder, const char *name,
+                               struct gm_fetched *out, struct gm_error *err)
 {
-    struct fetch fetch = {.market = market};
+    struct fetch fetch = {.market = market, .folder = folder, .name = name};
     *out = (struct gm_fetched){.step = 0};
     gm_buf_init(&out->curve, SIZE_MAX);
-    const enum gm_status status = all_fetch(&fetch, id, step, dir, out, err);
+    const enum gm_status status = all_fetch(&fetch, id, step, out, err);
     out->step = (uint32_t)fetch.state.step;
     out->job_hash = fetch.state.recipe;
     out->recipe = fetch.recipe;

@@ -221,13 +221,15 @@ struct gm_fetched {
     struct gm_program *update; /* has the learning rates */
     struct gm_buf curve;       /* as from gm_job_points_get */
 };
-/* Fetches the parameters of a job's state (`step` is as for gm_state_view_get) into
-   DIR/model.safetensors with config.json, or those of an adapter into PEFT's files. The recipe and
-   the gradient program name and shape them. Weights that are not usable (client/recheck.h) are
-   refused. gm_fetched_fini follows in any case. */
+struct gm_result_folder;
+/* Fetches the parameters of a job's state (`step` is as for gm_state_view_get) into the folder's
+   staging area, as model.safetensors with config.json or as PEFT's files. The caller publishes them
+   as the subfolder `name`, or as the result if that is "". The recipe and the gradient program name
+   and shape them. Weights that are not usable (client/recheck.h) are refused. gm_fetched_fini
+   follows in any case. */
 enum gm_status gm_market_fetch(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                               uint64_t step, const char *dir, struct gm_fetched *out,
-                               struct gm_error *err) GM_MUST_USE;
+                               uint64_t step, struct gm_result_folder *folder, const char *name,
+                               struct gm_fetched *out, struct gm_error *err) GM_MUST_USE;
 void gm_fetched_fini(struct gm_fetched *fetched);
 
 /* Whether the job that was fetched into this folder had a second key that its buyer named. */

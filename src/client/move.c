@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/own/own.h"
 #include "base/text.h"
 #include "client/account/members.h"
 #include "client/base.h"
@@ -290,6 +291,7 @@ static enum gm_status job_download(struct taking *taking, const uint8_t id[stati
 
 /* These files note the terms of a job that its recipe does not hold. */
 static const char SECOND_FILE[] = "second.txt", TWINS_FILE[] = "twins.txt";
+static const char MARK_FILE[] = ".gradmill-state";
 
 static enum gm_status note_write(const char *dir, const char *name, const char *text,
                                  struct gm_error *err)
@@ -327,13 +329,29 @@ bool gm_moved_job_had_second(const char *dir)
     return has_note(dir, SECOND_FILE);
 }
 
+/* The mark shows whose the other files are. */
+static enum gm_status folder_claim(const char *dir, struct gm_error *err)
+{
+    static const struct gm_own files[] = {
+        {"blobs", .beside = MARK_FILE},         {"job.workers", .beside = MARK_FILE},
+        {"base.manifest", .beside = MARK_FILE}, {SECOND_FILE, .beside = MARK_FILE},
+        {TWINS_FILE, .beside = MARK_FILE},      {.name = NULL}};
+    if (has_note(dir, "job.state"))
+        return gm_error_set(err, GM_EXISTS, "%s/job.state: exists already", dir);
+    GM_TRY(gm_own_check(dir, files, NULL, err));
+    GM_TRY(gm_dir_make(dir, 0755, err));
+    /* An earlier attempt may have been for a job with other terms. */
+    for (const struct gm_own *file = files + 1; file->name != NULL; file++)
+        gm_path_discard(gm_path_make((char[GM_PATH_MAX]){0}, dir, file->name));
+    return note_write(dir, MARK_FILE, "", err);
+}
+
 enum gm_status gm_market_take(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                               const char *dir, uint64_t *step, struct gm_error *err)
 {
     struct folder folder;
+    GM_TRY(folder_claim(dir, err));
     enum gm_status status = folder_open(&folder, dir, err);
-    if (status == GM_OK && gm_path_exists(folder.file))
-        status = gm_error_set(err, GM_EXISTS, "%s: exists already", folder.file);
     if (status == GM_OK)
         status = gm_market_workers_save(market, id, dir, err);
     if (status == GM_OK)

@@ -221,24 +221,9 @@ static enum gm_status part_lock(struct download *download, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status part_name(const char *path, char out[static GM_PATH_MAX],
-                                struct gm_error *err)
-{
-    return snprintf(out, GM_PATH_MAX, "%s.part", path) < GM_PATH_MAX
-               ? GM_OK
-               : gm_error_set(err, GM_LIMIT, "%s: the path is too long", path);
-}
-
-enum gm_status gm_weights_file_withdraw(const char *path, struct gm_error *err)
-{
-    char part[GM_PATH_MAX];
-    GM_TRY(part_name(path, part, err));
-    return gm_path_rename(path, part, err);
-}
-
 static enum gm_status file_fetch(struct download *download, const char *path, struct gm_error *err)
 {
-    GM_TRY(part_name(path, download->part, err));
+    gm_text_append(download->part, sizeof download->part, "%s.part", path);
     GM_TRY(header_make(download, err));
     const bool complete = is_complete(download, path);
     GM_TRY(part_lock(download, err));

@@ -21,7 +21,5 @@ struct gm_weights_list {
    fetch is writing the file. */
 enum gm_status gm_weights_file_fetch(struct gm_market *market, struct gm_weights_list weights,
                                      const char *path, struct gm_error *err) GM_MUST_USE;
-/* Turns a downloaded file back into PATH.part, so that nothing loads it as a model. */
-enum gm_status gm_weights_file_withdraw(const char *path, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/os/clock.h"
+#include "base/own/own.h"
 #include "base/retry.h"
 #include "base/scratch.h"
 #include "base/text.h"
@@ -40,6 +41,9 @@ struct derivation {
 
 /* ---- the downloaded files ---- */
 
+/* The folder may be the Hugging Face cache too, if that is beside a worker's other files. */
+static const struct gm_own downloads[] = {{.name = GM_OWN_HASH}, {.name = NULL}};
+
 static void folder_name(const struct gm_deriver *deriver, const struct gm_hash *name,
                         char out[static GM_PATH_MAX])
 {
@@ -58,7 +62,7 @@ uint64_t gm_deriver_downloaded_bytes(const struct gm_deriver *deriver, const str
 static enum gm_status download_quota_reserve(struct gm_deriver *deriver, uint64_t more_bytes,
                                              struct gm_error *err)
 {
-    const uint64_t size_bytes = gm_tree_bytes(deriver->hub.folder) + more_bytes;
+    const uint64_t size_bytes = gm_own_bytes(deriver->hub.folder, downloads) + more_bytes;
     gm_blob_store_unreserve(deriver->store, deriver->reserved_bytes);
     deriver->reserved_bytes = 0;
     GM_TRY(gm_blob_store_reserve(deriver->store, size_bytes, err));
@@ -71,7 +75,7 @@ static void files_quota_update(struct gm_deriver *deriver)
 {
     (void)gm_dir_remove(deriver->hub.folder, NULL); /* This succeeds only if the folder is empty. */
     if (download_quota_reserve(deriver, 0, NULL) != GM_OK)
-        gm_tree_remove(deriver->hub.folder);
+        gm_own_remove(deriver->hub.folder, downloads);
 }
 
 /* Removes the partial downloads of all other manifests. */
@@ -82,7 +86,7 @@ static void other_downloads_remove(const struct derivation *derivation)
     (void)gm_dir_list(derivation->deriver->hub.folder, &all, NULL);
     for (size_t i = 0; i < all.count; i++) {
         (void)snprintf(path, sizeof path, "%s/%s", derivation->deriver->hub.folder, all.names[i]);
-        if (all.names[i][0] != '.' && strcmp(path, derivation->folder) != 0)
+        if (gm_pattern_matches(GM_OWN_HASH, all.names[i]) && strcmp(path, derivation->folder) != 0)
             gm_tree_remove(path);
     }
     gm_names_fini(&all);
@@ -106,7 +110,7 @@ void gm_deriver_expire(struct gm_deriver *deriver, uint64_t now_ms)
         gm_blob_store_room(deriver->store, &room_bytes, NULL) == GM_OK &&
         gm_blob_store_used_bytes(deriver->store) <= room_bytes / 2)
         return;
-    gm_tree_remove(deriver->hub.folder);
+    gm_own_remove(deriver->hub.folder, downloads);
     files_quota_update(deriver);
 }
 

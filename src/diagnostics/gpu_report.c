@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/os/clock.h"
 #include "base/os/machine.h"
+#include "base/own/own.h"
 #include "buyer/job_json.h"
 #include "call/version.h"
 #include "diagnostics/gpu_report_state.h"
@@ -188,24 +189,9 @@ static enum gm_status report_make(struct gm_gpu_report *report, struct gm_error 
     return GM_OK;
 }
 
-/* Refuses to overwrite a nonempty file unless it is an earlier report. */
-static enum gm_status path_check(const char *path, struct gm_error *err)
-{
-    char start[32] = "";
-    struct gm_file *file;
-    if (gm_file_open(path, GM_FILE_READ | GM_FILE_STDIO, &file, NULL) != GM_OK)
-        return GM_OK;
-    FILE *stream = gm_file_stdio(file);
-    const bool empty = fread(start, 1, sizeof start - 1, stream) == 0 && !ferror(stream);
-    gm_file_close(&file);
-    return empty || strstr(start, "\"gradmill_report\"") != NULL
-               ? GM_OK
-               : gm_error_set(err, GM_IO, "%.200s exists, and is not a report", path);
-}
-
 enum gm_status gm_gpu_report(const struct gm_gpu_report_options *options, struct gm_error *err)
 {
-    GM_TRY(path_check(options->path, err));
+    GM_TRY(gm_own_file_check(options->path, "{*\"gradmill_report\"*", err));
     struct gm_gpu_report report = {.options = options, .root = root_new(options)};
     if (report.root == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the report");

@@ -263,14 +263,14 @@ static enum gm_status job_plan_for_hosts(struct init *init, struct gm_error *err
 
 static enum gm_status file_create(const char *path, const char *text, struct gm_error *err)
 {
-    struct gm_file *file;
-    GM_TRY(gm_file_open(path, GM_FILE_WRITE | GM_FILE_NEW | GM_FILE_STDIO, &file, err));
-    const enum gm_status status = fprintf(gm_file_stdio(file), "%s\n", text) > 0
-                                      ? gm_file_close_checked(&file, err)
-                                      : gm_error_stdio(err, path, "cannot write");
-    gm_file_close(&file);
-    if (status != GM_OK)
-        gm_path_discard(path);
+    struct gm_buf line;
+    gm_buf_init(&line, SIZE_MAX);
+    gm_buf_append(&line, text, strlen(text));
+    gm_buf_append(&line, "\n", 1);
+    const enum gm_status status = line.status == GM_OK
+                                      ? gm_file_create(path, 0644, gm_buf_view(&line), err)
+                                      : gm_error_no_memory(err);
+    gm_buf_fini(&line);
     return status;
 }
 

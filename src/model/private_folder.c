@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/os/access.h"
+#include "base/own/draft.h"
 #include "base/text.h"
 #include "trust/random.h"
 
@@ -18,19 +19,12 @@ struct places {
     bool is_in_sweep;
 };
 
-static const char *path_make(char out[static GM_PATH_MAX], const char *folder, const char *name)
-{
-    out[0] = '\0';
-    gm_text_append(out, GM_PATH_MAX, "%s/%s", folder, name);
-    return out;
-}
-
 /* The record must list the job, because a user's own job file may be called sweep.json too. */
 static bool sweep_has_job(const char *folder, const char *name)
 {
     char path[GM_PATH_MAX];
     struct gm_file *file;
-    if (!gm_path_is_file(path_make(path, folder, "sweep.json")) ||
+    if (!gm_path_is_file(gm_path_make(path, folder, "sweep.json")) ||
         gm_file_open(path, GM_FILE_READ | GM_FILE_STDIO, &file, NULL) != GM_OK)
         return false;
     json_t *record = json_loadf(gm_file_stdio(file), 0, NULL);
@@ -53,7 +47,7 @@ static enum gm_status places_find(const char *folder, struct places *out, struct
     if (name[0] == '\0' || strlen(out->result) >= GM_PATH_MAX / 2)
         return gm_error_set(err, GM_USAGE, "%s leaves no place for a private folder beside it",
                             folder);
-    GM_TRY(gm_path_resolve(path_make(above, out->result, ".."), out->parent, err));
+    GM_TRY(gm_path_resolve(gm_path_make(above, out->result, ".."), out->parent, err));
     out->is_in_sweep = sweep_has_job(out->parent, name);
     out->private[0] = '\0';
     gm_text_append(out->private, GM_PATH_MAX, "%s.private%s%s",
@@ -67,7 +61,7 @@ static bool id_read(const char *folder, char out[static ID_CHARS])
     char path[GM_PATH_MAX];
     struct gm_buf text;
     gm_buf_init(&text, ID_CHARS - 1);
-    const bool found = gm_path_is_file(path_make(path, folder, id_file)) &&
+    const bool found = gm_path_is_file(gm_path_make(path, folder, id_file)) &&
                        gm_file_read(path, &text, NULL) == GM_OK && text.size_bytes == ID_CHARS - 1;
     memset(out, 0, ID_CHARS);
     if (found)
@@ -102,9 +96,9 @@ const char *gm_private_file_locate(const char *folder, const char *name,
                                    char room[static GM_PATH_MAX])
 {
     char path[GM_PATH_MAX];
-    const bool is_private = !gm_path_is_taken(path_make(path, folder, name)) &&
+    const bool is_private = !gm_path_is_taken(gm_path_make(path, folder, name)) &&
                             gm_private_folder_find(folder, room) &&
-                            gm_path_is_taken(path_make(path, room, name));
+                            gm_path_is_taken(gm_path_make(path, room, name));
     return is_private ? room : folder;
 }
 
@@ -131,6 +125,7 @@ enum gm_status gm_private_folder_check(const char *folder, struct gm_error *err)
 static bool is_unused(const char *private)
 {
     struct gm_names entries;
+    gm_drafts_collect(private);
     const bool unused =
         gm_dir_list(private, &entries, NULL) == GM_OK &&
         (entries.count == 0 || (entries.count == 1 && strcmp(entries.names[0], id_file) == 0));
@@ -168,8 +163,8 @@ static enum gm_status folder_adopt(const struct places *places, struct gm_error 
                             "another --out",
                             places->private, gm_path_name(places->result),
                             id_read(places->private, id)
-                                ? "has that of a result which was moved or removed"
-                                : "is something else");
+                                ? "it holds the data of a result that was moved or removed"
+                                : "it is something else");
     GM_TRY(gm_path_info(places->result, &result, err));
     GM_TRY(gm_path_info(places->private, &private, err));
     if (result.is_ours && !private.is_ours)
@@ -190,9 +185,9 @@ static enum gm_status ids_write(const struct places *places, struct gm_error *er
         uint8_t drawn[ID_BYTES];
         gm_random_fill(drawn, sizeof drawn);
         gm_hex_encode(id, drawn, sizeof drawn);
-        GM_TRY(gm_file_write(path_make(path, places->result, id_file), 0644, text, err));
+        GM_TRY(gm_file_write(gm_path_make(path, places->result, id_file), 0644, text, err));
     }
-    return gm_file_write(path_make(path, places->private, id_file), 0600, text, err);
+    return gm_file_write(gm_path_make(path, places->private, id_file), 0600, text, err);
 }
 
 static enum gm_status pair_make(const char *folder, struct places *places, struct gm_error *err)
@@ -214,6 +209,7 @@ enum gm_status gm_private_folder_make(const char *folder, char out[static GM_PAT
     if (places.is_in_sweep)
         GM_TRY(pair_make(places.parent, &sweep, err));
     GM_TRY(pair_make(folder, &places, err));
+    gm_drafts_collect(places.private);
     memcpy(out, places.private, GM_PATH_MAX);
     return GM_OK;
 }
@@ -223,8 +219,8 @@ static bool pair_remove_if_unused(const char *folder, struct places *places)
     char path[GM_PATH_MAX];
     if (!pair_find(folder, places) || !is_unused(places->private))
         return false;
-    gm_path_discard(path_make(path, places->result, id_file));
-    gm_path_discard(path_make(path, places->private, id_file));
+    gm_path_discard(gm_path_make(path, places->result, id_file));
+    gm_path_discard(gm_path_make(path, places->private, id_file));
     (void)gm_dir_remove(places->private, NULL);
     return true;
 }

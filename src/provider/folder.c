@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "base/file.h"
+#include "base/own/own.h"
 #include "client/config.h"
 
 enum { PATH_SIZE = 4096 };
@@ -49,4 +50,25 @@ enum gm_status gm_worker_json_write(const struct gm_args *args, const struct gm_
         gm_file_write(path, 0600, (struct gm_bytes){(const uint8_t *)text, strlen(text)}, err);
     free(text); /* jansson allocated the text with malloc. */
     return status;
+}
+
+enum gm_status gm_worker_folder_lock(struct gm_dir_lock *lock, const char *dir,
+                                     struct gm_error *err)
+{
+    static const struct gm_own files[] = {
+        {"worker.json", .begins = "{*\"broker_key\":*"},
+        {"blobs", .beside = "lock"},
+        {"private", .beside = "lock"},
+        {"bases", .beside = "lock"},
+        {"last-use", .beside = "lock"},
+        {"tally.json", .beside = "lock"},
+        {"traffic", .beside = "lock"},
+        {"paused", .beside = "lock"},
+        {"host", .beside = "lock"},
+        {"host.new", .beside = "lock"},
+        {.name = NULL},
+    };
+    GM_TRY(gm_own_check(dir, files, NULL, err));
+    GM_TRY(gm_dir_make(dir, 0755, err));
+    return gm_dir_lock_take(lock, dir, err);
 }

@@ -139,8 +139,8 @@ static enum gm_status folders_open(gradmill_worker *worker, struct gm_error *err
     if (worker->blobs == NULL || worker->receipts == NULL || worker->downloads == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     worker->config.receipts = worker->receipts;
+    GM_TRY(gm_worker_folder_lock(&worker->lock, dir, err));
     GM_TRY(gm_dir_make(worker->receipts, 0755, err));
-    GM_TRY(gm_dir_lock_take(&worker->lock, dir, err));
     if (worker->lock.file == NULL)
         gm_log(&worker->log, GM_LOG_WARN,
                "%s: this file system has no locks: make sure that no other worker uses the folder",

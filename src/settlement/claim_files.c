@@ -23,7 +23,8 @@ static enum gm_status file_write(const char *folder, const char *name, json_t *o
     char *path = gm_path_join(folder, name);
     enum gm_status status =
         text != NULL && path != NULL
-            ? gm_file_write(path, 0644, (struct gm_bytes){(const uint8_t *)text, strlen(text)}, err)
+            ? gm_file_create(path, 0644, (struct gm_bytes){(const uint8_t *)text, strlen(text)},
+                             err)
             : gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder);
     json_decref(object);
     free(text); /* Jansson allocated the text with malloc. */

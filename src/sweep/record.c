@@ -5,12 +5,14 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/own/own.h"
 #include "base/text.h"
 #include "buyer/job_json.h"
 #include "call/record.h"
 #include "client/jobs.h"
 #include "model/job/job_source.h"
 #include "model/job/job_traits.h"
+#include "web/report.h"
 
 enum { RECORD_VERSION = 1 };
 
@@ -179,6 +181,9 @@ static enum gm_status record_file_load(const char *folder, const char *path, jso
 
 enum gm_status gm_sweep_record_read(const char *folder, json_t *jobs, struct gm_error *err)
 {
+    static const struct gm_own files[] = {{"sweep.html", .begins = GM_PAGE_REPORT_BEGINS},
+                                          {.name = NULL}};
+    GM_TRY(gm_own_check(folder, files, NULL, err));
     char *path = gm_path_join(folder, record_name);
     const enum gm_status status = path != NULL
                                       ? record_file_load(folder, path, jobs, err)

@@ -9,10 +9,10 @@
 #include "buyer/budget.h"
 #include "buyer/feed.h"
 #include "buyer/fetch.h"
+#include "buyer/folder.h"
 #include "buyer/job_json.h"
 #include "buyer/submission.h"
 #include "call/dir_lock.h"
-#include "client/weights_file.h"
 #include "model/pretrained.h"
 #include "sweep/compare.h"
 #include "sweep/record.h"
@@ -355,20 +355,6 @@ static enum gm_status results_get(struct job *job, const struct gm_job_view *vie
     return GM_OK;
 }
 
-/* Takes back weights that the sweep fetched before they came into doubt. Their file becomes an
-   unfinished download again, which a later fetch checks and reuses. */
-static enum gm_status weights_withdraw(const struct job *job, struct gm_error *err)
-{
-    if (!has_weights(job))
-        return GM_OK;
-    char *path = gm_result_weights_path(job->folder);
-    const enum gm_status status = path != NULL
-                                      ? gm_weights_file_withdraw(path, err)
-                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    gm_mem_free(path);
-    return status;
-}
-
 static enum gm_status job_collect(struct job *job, const struct gm_job_view *view,
                                   struct gm_error *err)
 {
@@ -383,8 +369,8 @@ static enum gm_status job_collect(struct job *job, const struct gm_job_view *vie
         (!fetches || has_weights(job)) &&
         doubtful == (strcmp(gm_sweep_job_field_text(job->record, "state"), "doubtful") == 0);
     enum gm_status status = known ? GM_OK : results_get(job, view, fetches, err);
-    if (status == GM_OK && !known && doubtful)
-        status = weights_withdraw(job, err);
+    if (status == GM_OK && !known && doubtful && has_weights(job))
+        status = gm_buyer_weights_withdraw(job->folder, err);
     if (status == GM_OK)
         (void)json_object_set(job->record, "fingerprint", fingerprint);
     json_decref(fingerprint);

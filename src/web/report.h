@@ -4,6 +4,9 @@
 
 #include "base/bytes.h"
 
+/* A glob pattern for the first bytes of such a page, by which it is told from a user's file. */
+#define GM_PAGE_REPORT_BEGINS "<!doctype html>*<title>Gradmill</title>*"
+
 /* Appends the job's HTML report to `out`. `json` is the broker's description of the job; it is
    escaped, so it may be untrusted. */
 void gm_page_report_write(struct gm_bytes json, struct gm_buf *out);

@@ -76,7 +76,7 @@ static enum gm_status folder_make(struct gm_call *call, struct gm_merge_order *o
     bool in_place;
     GM_TRY(pytorch_export_refuse(order->adapter, err));
     GM_TRY(output_folder_choose(&call->args, order, &in_place, err));
-    GM_TRY(gm_outdir_idle_check(call, order->out, err));
+    GM_TRY(gm_outdir_claim(order->folder, order->out, err));
     if (order->gguf && !order->overwrite && gm_pretrained_has(order->out, gm_gguf_name))
         return gm_error_set(err, GM_EXISTS, "%s/%s: exists already; --overwrite replaces it",
                             order->out, gm_gguf_name);
@@ -96,7 +96,10 @@ static enum gm_status folder_make(struct gm_call *call, struct gm_merge_order *o
 
 enum gm_status gm_merge_run(struct gm_call *call, void *ctx, struct gm_error *err)
 {
+    struct gm_result_folder folder = {.is_open = false};
     struct gm_merge_order order = {.adapter = *(const char **)ctx,
+                                   .folder = &folder,
+                                   .cancelled = call->cancelled,
                                    .base = gm_args_value(&call->args, "--base"),
                                    .release = gm_release,
                                    .half = gm_args_has(&call->args, "--half"),
@@ -107,7 +110,7 @@ enum gm_status gm_merge_run(struct gm_call *call, void *ctx, struct gm_error *er
     if (order.adapter == NULL)
         return gm_error_set(err, GM_USAGE, "merge needs the folder of an adapter");
     GM_TRY(gguf_type_read(&call->args, &gguf_type, err));
-    GM_TRY(folder_make(call, &order, &notes, err));
+    GM_TRY(gm_result_folder_close(&folder, folder_make(call, &order, &notes, err), err));
     if (order.gguf)
         gm_result_modelfile_gguf_check(order.out, &notes.warnings);
     gm_call_warn(call, &notes.warnings);

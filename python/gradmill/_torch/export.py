@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import numbers
+import os
 import re
-import tempfile
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
 import torch
 
-from .. import _data
+from .. import _data, _scratch
 from .._errors import error
 from .._library import Record, logger
 from .._progress import Progress
@@ -39,6 +40,19 @@ _COUPLED = (
     "The loss of a batch is not the mean of its samples' losses. It sees the samples of one shard "
     "at a time, so the result depends on train.shards."
 )
+
+
+def _folder_check(out: Path, overwrite: bool) -> None:
+    """Only an earlier export is replaced. Its graph is the first file to come and the last to go."""
+    if not (taken := [name for name in _FILES if os.path.lexists(out / name)]):
+        return
+    try:
+        is_export = "pytorch" in json.loads((out / "graph.json").read_bytes())
+    except (OSError, ValueError, TypeError):
+        is_export = False
+    advice = "overwrite=True replaces it" if is_export else "choose another out, as it is no export"
+    if not (overwrite and is_export):
+        raise error("EXISTS", f"{out} already has {taken[0]}; {advice}")
 
 
 def _comparison_rows(rows: Rows) -> Batch:
@@ -155,8 +169,7 @@ def export(
         raise error("USAGE", f"copies: expected a whole number from 1, not {copies!r}")
     if precision not in _PRECISIONS:
         raise error("USAGE", f'precision: expected "f32", "bf16" or "int8", not {precision!r}')
-    if not overwrite and (taken := [name for name in _FILES if (out / name).exists()]):
-        raise error("EXISTS", f"{out} already has {taken[0]}; overwrite=True replaces it")
+    _folder_check(out, overwrite)
     has_splits = isinstance(data, Mapping) and "train" in data
     data, split = _data.splits(data) if has_splits else (data, None)
     rows = Rows("data", data)
@@ -174,8 +187,7 @@ def export(
 
     # The scratch folder is on the file system of `out`, so that its files can be moved there.
     nearest = next(folder for folder in (out, *out.parents) if folder.exists())
-    with tempfile.TemporaryDirectory(prefix=".gradmill-", dir=nearest) as name:
-        scratch = Path(name)
+    with _scratch.folder_in(nearest) as scratch:
         reference.compare(document, scratch, watch)
         del reference
         _write_rows(scratch, document, rows, copies, watch)

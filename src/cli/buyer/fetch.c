@@ -7,6 +7,7 @@
 #include "cli/buyer/result.h"
 #include "cli/buyer/watch.h"
 #include "cli/figure.h"
+#include "cli/local/stoppable.h"
 #include "cli/verb.h"
 #include "client/assurance.h"
 
@@ -73,7 +74,7 @@ enum gm_status gm_cli_weights_fetch(struct gm_broker_call *buyer, const char *jo
     return GM_OK;
 }
 
-static enum gm_status fetch(struct gm_broker_call *buyer)
+static enum gm_status fetch_and_print(struct gm_broker_call *buyer)
 {
     struct gm_cli_call *call = &buyer->call;
     if (buyer->broker == NULL && !gm_args_has(call->args, "--out")) {
@@ -85,6 +86,15 @@ static enum gm_status fetch(struct gm_broker_call *buyer)
     GM_TRY(download(buyer, buyer->operand, call->options));
     state_print(call->args, gradmill_context_result(call->context), buyer->json);
     return GM_OK;
+}
+
+static enum gm_status fetch(struct gm_broker_call *buyer)
+{
+    struct gm_stop stop;
+    GM_TRY(gm_cli_stop_start(&buyer->call, &stop));
+    const enum gm_status status = fetch_and_print(buyer);
+    gm_stop_end(&stop);
+    return status;
 }
 
 static const struct gm_option fetch_options[] = {

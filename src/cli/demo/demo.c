@@ -22,6 +22,7 @@
 #include "device/gpu_choice.h"
 #include "provider/tally.h"
 #include "train/result/file_hash.h"
+#include "train/result/result_folder.h"
 
 enum { POLL_MS = 50, NAME_COLUMNS = 10, TEXT_BYTES_MAX = 1 << 16 };
 enum { SHOWN_NANO = 1000000 }; /* three decimals */
@@ -331,12 +332,17 @@ static enum gm_status market_tell(struct story *story, struct gm_error *err)
         story->demo.workers[i].earned_nano =
             gm_demo_earned_nano(&story->demo, &story->demo.workers[i]);
     GM_TRY(gm_demo_path(&story->demo, "model", NULL, path, err));
-    struct gm_fetched fetched;
-    const enum gm_status status =
-        gm_market_fetch(&story->demo.market, story->job, UINT64_MAX, path, &fetched, err);
+    struct gm_fetched fetched = {.step = 0};
+    struct gm_result_folder folder;
+    enum gm_status status = gm_result_folder_open(&folder, path, err);
+    if (status == GM_OK)
+        status = gm_market_fetch(&story->demo.market, story->job, UINT64_MAX, &folder, "", &fetched,
+                                 err);
+    if (status == GM_OK)
+        status = gm_result_folder_publish(&folder, &(struct gm_warnings){0}, err);
     story->market_params = fetched.params;
     gm_fetched_fini(&fetched);
-    return status;
+    return gm_result_folder_close(&folder, status, err);
 }
 
 static void note_tell(void *story, const char *text)

@@ -11,6 +11,7 @@
 #include "cli/call.h"
 #include "cli/figure.h"
 #include "cli/local/companion.h"
+#include "cli/local/stoppable.h"
 #include "cli/verb.h"
 
 /* Returns the folder for a suggested command, or a placeholder if the shell would split or expand
@@ -48,8 +49,7 @@ static enum gm_status gguf_write(const char *folder, const char *name, const cha
 
 static enum gm_status merge_and_print(struct gm_cli_call *call)
 {
-    GM_TRY(
-        gm_cli_status(call, gradmill_merge(call->context, call->args->operands[0], call->options)));
+    GM_TRY(gm_cli_call_stoppable(call, gradmill_merge));
     const gradmill_record *result = gradmill_context_result(call->context);
     const char *out = gm_args_value(call->args, "--out");
     const char *folder = out != NULL ? out : call->args->operands[0];

@@ -15,6 +15,7 @@
 #include "federated/dataset/dataset.h"
 #include "federated/dataset/follow.h"
 #include "federated/privacy/budget_log.h"
+#include "provider/folder.h"
 
 enum { DAY_S = 24 * 3600 };
 
@@ -248,8 +249,7 @@ static enum gm_status dataset_import(const struct gm_args *args, const char *dir
     const char *policy;
     struct gm_dir_lock lock;
     GM_TRY(gm_args_required(args, "--policy", &policy, err));
-    GM_TRY(gm_dir_make(dir, 0755, err));
-    GM_TRY(gm_dir_lock_take(&lock, dir, err));
+    GM_TRY(gm_worker_folder_lock(&lock, dir, err));
     enum gm_status status =
         gm_site_dataset_add(private_dir, args->operands[1], args->operands[2], policy, stop, err);
     gm_dir_lock_release(&lock);

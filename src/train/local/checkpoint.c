@@ -113,16 +113,38 @@ static enum gm_status bits_read(struct gm_cbor_reader *reader, int64_t key, cons
     return GM_OK;
 }
 
+static enum gm_status head_read(struct gm_cbor_reader *reader, struct checkpoint *out,
+                                uint64_t *version)
+{
+    GM_TRY(gm_cbor_map_begin(reader, "checkpoint", NULL));
+    GM_TRY(gm_cbor_map_key(reader, KEY_VERSION, "version"));
+    GM_TRY(gm_cbor_read_u64_max(reader, "version", CHECKPOINT_VERSION, version));
+    GM_TRY(gm_cbor_map_key(reader, KEY_RECIPE, "recipe"));
+    GM_TRY(gm_cbor_read_exact(reader, "recipe", out->recipe.bytes, GM_HASH_SIZE));
+    return bits_read(reader, KEY_STEP, "step", &out->step);
+}
+
+bool gm_local_state_is_behind(const char *path, const struct gm_hash *recipe, uint32_t step)
+{
+    struct gm_buf bytes;
+    struct gm_cbor_reader reader;
+    struct gm_error ignored;
+    struct checkpoint saved;
+    uint64_t version;
+    gm_buf_init(&bytes, CHECKPOINT_BYTES_MAX);
+    const bool is_read = gm_file_read(path, &bytes, NULL) == GM_OK;
+    gm_cbor_reader_init(&reader, gm_buf_view(&bytes), &ignored);
+    const bool is_behind = is_read && head_read(&reader, &saved, &version) == GM_OK &&
+                           gm_hash_equal(&saved.recipe, recipe) && saved.step <= step;
+    gm_buf_fini(&bytes);
+    return is_behind;
+}
+
 static enum gm_status fields_read(struct gm_cbor_reader *reader, struct checkpoint *out,
                                   uint32_t state_count)
 {
     uint64_t version;
-    GM_TRY(gm_cbor_map_begin(reader, "checkpoint", NULL));
-    GM_TRY(gm_cbor_map_key(reader, KEY_VERSION, "version"));
-    GM_TRY(gm_cbor_read_u64_max(reader, "version", CHECKPOINT_VERSION, &version));
-    GM_TRY(gm_cbor_map_key(reader, KEY_RECIPE, "recipe"));
-    GM_TRY(gm_cbor_read_exact(reader, "recipe", out->recipe.bytes, GM_HASH_SIZE));
-    GM_TRY(bits_read(reader, KEY_STEP, "step", &out->step));
+    GM_TRY(head_read(reader, out, &version));
     GM_TRY(bits_read(reader, KEY_LOSS_FIRST, "first loss", &out->loss_first));
     GM_TRY(bits_read(reader, KEY_LOSS_LAST, "last loss", &out->loss_last));
     GM_TRY(gm_cbor_map_key(reader, KEY_STATE, "state"));

@@ -83,6 +83,8 @@ enum gm_status gm_local_evaluate(struct gm_local *local, struct gm_error *err) G
    which recipe. A crash in between leaves the checkpoint before. */
 enum gm_status gm_local_save(struct gm_local *local, const char *path,
                              struct gm_error *err) GM_MUST_USE;
+/* Returns whether the checkpoint is of this recipe, and not later than `step`. */
+bool gm_local_state_is_behind(const char *path, const struct gm_hash *recipe, uint32_t step);
 /* GM_NOT_FOUND: there is none; GM_STALE: it is of another recipe. */
 enum gm_status gm_local_resume(struct gm_local *local, const char *path,
                                struct gm_error *err) GM_MUST_USE;

@@ -1,16 +1,15 @@
 /* Writes the state of a local job as folders that load as models: OUT/checkpoint-N, OUT/best, and
-   the result in OUT itself. A checkpoint appears whole or not at all, and folders of one step share
-   their weights by a hard link. Only a folder with our checkpoint.json is ever removed. */
+ * the result in OUT itself. Folders of one step share their weights by a hard link. */
 #ifndef GM_TRAIN_SAVER_H
 #define GM_TRAIN_SAVER_H
 
 #include "train/local/local_job.h"
+#include "train/result/checkpoints.h"
 #include "train/result/result_finish.h"
 
 struct gm_saver {
-    struct gm_local *local; /* The job and the two paths below are not owned. */
-    const char *out;
-    const char *scratch; /* a folder on the file system of `out` */
+    struct gm_local *local; /* The job and the open folder are not owned. */
+    struct gm_result_folder *folder;
     /* How many of the newest checkpoint-N folders are kept. With 0, none is written, nor is
        "best". */
     uint32_t keep;
@@ -26,15 +25,16 @@ struct gm_saver {
     /* The path of the newest weights file that was written, or NULL. */
     char *weights;
     uint32_t step;
-    /* the last checkpoint that could not be removed because another program had it open */
+    /* the last checkpoint that stays because another program had it open, or a user's file is in it
+     */
     uint32_t held_step;
     struct gm_hash params;
     struct gm_result_notes notes; /* notes for the user about the final result */
 };
 
 /* Prepares a saver whose fields before `files` are set, and whose others are zero. Returns
-   GM_EXISTS if something else has the name of a folder that the job will write. Call gm_saver_fini
-   in any case. */
+   GM_EXISTS if something else has the name of a file or folder that the job will write. Call
+   gm_saver_fini in any case. */
 enum gm_status gm_saver_begin(struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
 void gm_saver_fini(struct gm_saver *saver);
 
@@ -43,12 +43,6 @@ void gm_saver_fini(struct gm_saver *saver);
    result. */
 enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *kept,
                               struct gm_error *err) GM_MUST_USE;
-/* Writes a folder's checkpoint.json. The validation `loss` and `reward` may each be NaN. */
-enum gm_status gm_checkpoint_note_write(const char *folder, const struct gm_hash *job,
-                                        uint32_t step, float loss, float reward,
-                                        struct gm_error *err) GM_MUST_USE;
-/* The highest N of a checkpoint-N in `out`, or 0. */
-uint32_t gm_saver_newest_step(const struct gm_saver *saver);
 
 enum gm_status gm_saver_checkpoint_write(struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_saver_best_write(struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;

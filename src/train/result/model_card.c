@@ -583,13 +583,14 @@ static void unverified_training_put(struct card *card, const char *adapter)
     json_decref(job);
 }
 
-enum gm_status gm_model_card_write_merged(const char *folder, const char *adapter, const char *base,
-                                          const struct gm_provenance *record, struct gm_error *err)
+enum gm_status gm_model_card_write_merged(const char *folder, const char *name, const char *adapter,
+                                          const char *base, const struct gm_provenance *record,
+                                          struct gm_error *err)
 {
     struct card card = {.adapter = gm_json_find(adapter, gm_adapter_config_file), .language = true};
     card.merged = card.adapter != NULL; /* Without an adapter, only a vision tower was added. */
     gm_buf_init(&card.text, CARD_MAX);
-    safe_text_copy(card.name, gm_path_last_part(folder));
+    safe_text_copy(card.name, name);
     base_find(&card, adapter, base);
     summary_put(&card, record);
     if (record->figures != NULL)

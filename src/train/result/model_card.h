@@ -32,8 +32,8 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
                                    struct gm_error *err) GM_MUST_USE;
 /* Writes the model card of a model that was merged from the folder `adapter`. `record` is the
    merged model's provenance, and `base` has the same meaning as in gm_pretrained_open. */
-enum gm_status gm_model_card_write_merged(const char *folder, const char *adapter, const char *base,
-                                          const struct gm_provenance *record,
+enum gm_status gm_model_card_write_merged(const char *folder, const char *name, const char *adapter,
+                                          const char *base, const struct gm_provenance *record,
                                           struct gm_error *err) GM_MUST_USE;
 
 #endif

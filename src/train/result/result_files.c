@@ -13,14 +13,14 @@
 #include "model/wrapper.h"
 #include "text/chat_defaults.h"
 #include "text/model_files.h"
-#include "train/result/model_card.h"
-#include "train/result/result_modelfile.h"
 #include "train/result/result_prompting.h"
-#include "train/result/result_sentencepiece.h"
 
 enum { FILE_MAX = 64 << 20 };
 
+#define LICENCE_NAMES "LICENSE", "LICENSE.txt", "LICENSE.md", "NOTICE"
+
 const char gm_result_tower_file[] = "missing_tower.json";
+const char *const gm_result_licences[] = {LICENCE_NAMES, NULL};
 
 /* The field of a packed config that holds the other files. No model's config uses this name. */
 static const char inside[] = "gradmill_files";
@@ -32,10 +32,7 @@ static const char *const names[] = {
     "added_tokens.json",
     "chat_template.jinja",
     "generation_config.json",
-    "LICENSE",
-    "LICENSE.txt",
-    "LICENSE.md",
-    "NOTICE",
+    LICENCE_NAMES,
     "chat_template.json", /* This and the next four are only for models with a vision tower. */
     "preprocessor_config.json",
     "processor_config.json",
@@ -320,32 +317,10 @@ static enum gm_status text_write(const char *folder, const char *name, struct gm
     return status;
 }
 
-/* Treats a missing file as success, and copies `why` to `err` only for other failures. */
-static enum gm_status not_found_ignore(enum gm_status status, const struct gm_error *why,
-                                       struct gm_error *err)
-{
-    if (status == GM_OK || status == GM_NOT_FOUND)
-        return GM_OK;
-    if (err != NULL)
-        *err = *why;
-    return status;
-}
-
-enum gm_status gm_result_file_move(const char *from, const char *to, struct gm_error *err)
-{
-    struct gm_error why;
-    return not_found_ignore(gm_path_rename(from, to, &why), &why, err);
-}
-
 enum gm_status gm_result_file_remove(const char *folder, const char *name, struct gm_error *err)
 {
-    char *path = gm_path_join(folder, name);
-    struct gm_error why;
-    const enum gm_status status = path == NULL
-                                      ? gm_error_no_memory_for(err, "a model's files")
-                                      : not_found_ignore(gm_path_remove(path, &why), &why, err);
-    gm_mem_free(path);
-    return status;
+    char path[GM_PATH_MAX];
+    return gm_path_is_taken(gm_path_make(path, folder, name)) ? gm_path_remove(path, err) : GM_OK;
 }
 
 /* The file with the original template is ours only if the folder's template has our defaults. */
@@ -359,8 +334,8 @@ static bool template_has_defaults(const char *folder)
     return found;
 }
 
-/* Writes only files with known names, whatever else the packed text contains. Those that describe
-   an earlier result are removed first. */
+/* Writes only files with known names, whatever else the packed text contains. A merge writes over
+ * its adapter's files, so those that describe only the adapter are removed first. */
 static enum gm_status files_write(const json_t *files, const char *folder, struct gm_error *err)
 {
     if (json_object_get(files, names[ORIGINAL_TEMPLATE]) == NULL && template_has_defaults(folder)) {
@@ -545,56 +520,14 @@ enum gm_status gm_result_files_adapter_remove(const char *folder, struct gm_erro
 bool gm_result_file_is_replaced(const char *folder, const char *name)
 {
     const bool whole = gm_pretrained_has(folder, "model.safetensors");
+    for (int i = 0; i < ADAPTER_NAMES; i++) {
+        if (strcmp(name, adapter_names[i]) == 0)
+            return gm_pretrained_has(folder, gm_adapter_weights_file);
+    }
     bool copied = strcmp(name, names[ORIGINAL_TEMPLATE]) == 0 && template_has_defaults(folder);
     for (int i = 0; i < ORIGINAL_TEMPLATE; i++)
         copied |= (i < LICENCES || i >= TOWER_NOTE) && strcmp(name, names[i]) == 0;
     if (copied)
         return whole || gm_pretrained_has(folder, gm_adapter_weights_file);
     return whole && (strcmp(name, "config.json") == 0 || strcmp(name, "model.safetensors") == 0);
-}
-
-static void kept_file_warn(const char *folder, const char *name, const char *base,
-                           struct gm_warnings *kept)
-{
-    if (gm_pretrained_has(folder, name) && (base == NULL || !gm_pretrained_has(base, name)))
-        gm_warn(kept, "%s/%s is kept; check that it does not describe the replaced model", folder,
-                name);
-}
-
-/* Renames the old tokenizer.model, which would pass for the new result's and be copied on. */
-static void old_sentencepiece_rename(const char *folder, struct gm_warnings *kept)
-{
-    char *path = gm_path_join(folder, gm_sentencepiece_file),
-         *retired = gm_path_join(folder, "tokenizer.model.old");
-    if (path != NULL && retired != NULL && !gm_path_exists(retired) &&
-        gm_path_rename(path, retired, NULL) == GM_OK)
-        gm_warn(kept, "%s is not the new model's, and is now %s", path, retired);
-    kept_file_warn(folder, gm_sentencepiece_file, NULL, kept);
-    gm_mem_free(retired);
-    gm_mem_free(path);
-}
-
-/* The order matters: the weights show which files are a result's, so they go last. Likewise the
-   original chat template goes before the one that shows it to be ours. */
-enum gm_status gm_result_files_remove(const char *folder, const char *base,
-                                      struct gm_warnings *kept, struct gm_error *err)
-{
-    if (!gm_model_card_says(folder, GM_CARD_ANY))
-        kept_file_warn(folder, "README.md", NULL, kept);
-    if (base == NULL || !gm_pretrained_has(base, gm_sentencepiece_file))
-        old_sentencepiece_rename(folder, kept);
-    if (gm_result_file_is_replaced(folder, names[ORIGINAL_TEMPLATE]))
-        GM_TRY(gm_result_file_remove(folder, names[ORIGINAL_TEMPLATE], err));
-    for (int i = 0; i < ORIGINAL_TEMPLATE; i++) {
-        if (gm_result_file_is_replaced(folder, names[i]))
-            GM_TRY(gm_result_file_remove(folder, names[i], err));
-        else
-            kept_file_warn(folder, names[i], base, kept);
-    }
-    if (gm_result_file_is_replaced(folder, "config.json"))
-        GM_TRY(gm_result_file_remove(folder, "config.json", err));
-    GM_TRY(gm_result_file_remove(folder, gm_provenance_file, err));
-    GM_TRY(gm_result_files_adapter_remove(folder, err));
-    GM_TRY(gm_result_file_remove(folder, "model.safetensors", err));
-    return gm_result_modelfile_remove(folder, kept, err);
 }

@@ -38,21 +38,14 @@ extern const char gm_result_tower_file[];
    base was not available when the folder was finished. */
 bool gm_result_files_lack_vision_tower(const char *folder);
 
-/* Removes one file of a result, if it exists. The functions below that remove an adapter's own
-   files or a whole result also skip what is missing. They keep licences, which may be the
-   user's. */
+/* The names of the licences that a result copies from its base, ending with NULL. */
+extern const char *const gm_result_licences[];
+
+/* These remove one file of a result, or an adapter's own files, and skip what is missing. */
 enum gm_status gm_result_file_remove(const char *folder, const char *name,
                                      struct gm_error *err) GM_MUST_USE;
-/* Renames a file or folder, and does nothing if it is missing. */
-enum gm_status gm_result_file_move(const char *from, const char *to,
-                                   struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_result_files_adapter_remove(const char *folder, struct gm_error *err) GM_MUST_USE;
-/* Removes a result. Files that only some results have, such as a licence, may be the user's and
-   stay, as does an edited model card. `kept` gets the names of those that a new result of `base`,
-   which may be NULL, will not replace. */
-enum gm_status gm_result_files_remove(const char *folder, const char *base,
-                                      struct gm_warnings *kept, struct gm_error *err) GM_MUST_USE;
-/* Returns whether gm_result_files_remove would remove this file from the folder. */
+/* Returns whether any result with the folder's kind of weights may have written this file. */
 bool gm_result_file_is_replaced(const char *folder, const char *name);
 
 /* Returns the path of the folder's weights file, a model's or an adapter's. The caller frees it.

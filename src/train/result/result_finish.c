@@ -128,9 +128,8 @@ static enum gm_status merged_model_make(const struct gm_pretrained *model, struc
     return status;
 }
 
-/* Writes the merged model. The weights are written first, so that an interrupted merge leaves no
-   files that block a retry. `tower` supplies the vision tower: it is `model`, or the base of a
-   whole model that lacks its own. */
+/* Writes the merged model into `order->out`. `tower` supplies the vision tower: it is `model`, or
+   the base of a whole model that lacks its own. */
 static enum gm_status merged_model_write(const struct gm_pretrained *model,
                                          const struct gm_pretrained *tower,
                                          const struct gm_merge_order *order,
@@ -142,14 +141,16 @@ static enum gm_status merged_model_write(const struct gm_pretrained *model,
     enum gm_status status = path == NULL ? gm_error_no_memory_for(err, "a model's files")
                                          : merged_model_make(model, &whole, err);
     if (status == GM_OK)
-        status = gm_result_weights_merge(model, whole, path, tower->weights,
-                                         order->half ? &rounding : NULL, err);
-    if (status == GM_OK)
         status = gm_result_files_merge(whole, model->folder, order->adapter, order->out, err);
     if (status == GM_OK)
         status = gm_sentencepiece_copy(order->out, order->adapter, tower->folder, NULL, err);
     if (status == GM_OK && order->half)
         status = gm_result_config_set_bf16(order->out, err);
+    if (status == GM_OK && order->folder != NULL)
+        status = gm_result_folder_check(order->folder, err);
+    if (status == GM_OK)
+        status = gm_result_weights_merge(model, whole, path, tower->weights,
+                                         order->half ? &rounding : NULL, order->cancelled, err);
     if (status == GM_OK && order->half && tower != model &&
         gm_model_element_count(tower->model) == gm_model_element_count(model->model)) {
         /* Both models have the same parameters, so the base's weights are in the same order. */
@@ -164,27 +165,31 @@ static enum gm_status merged_model_write(const struct gm_pretrained *model,
     return status;
 }
 
-static enum gm_status output_folder_prepare(const struct gm_merge_order *order, const char *base,
-                                            struct gm_result_notes *notes, struct gm_error *err)
+static bool has_merged_model(const char *out)
 {
-    const char *const taken[] = {gm_adapter_config_file, "model.safetensors", "config.json"};
-    const char *out = order->out;
-    const bool read = (base != NULL && gm_path_is_same(out, base)) ||
-                      (order->adapter != NULL && gm_path_is_same(out, order->adapter));
-    const bool replaceable = !read && gm_model_card_says(out, GM_CARD_MERGED);
-    if (replaceable && order->overwrite)
-        return gm_result_files_remove(out, base, &notes->warnings, err);
-    for (size_t i = 0; i < sizeof taken / sizeof *taken; i++) {
-        if (gm_pretrained_has(out, taken[i]))
-            return gm_error_set(
-                err, GM_EXISTS, "%s/%s: exists already; choose another --out%s", out, taken[i],
-                replaceable ? ", or replace it with --overwrite"
-                : read      ? ", since the merge reads this folder"
-                : order->overwrite
-                    ? ", since only a merged model with an unedited card is overwritten"
-                    : "");
-    }
-    return gm_dir_make(out, 0755, err);
+    struct gm_provenance record;
+    if (gm_provenance_read(out, &record, NULL) != GM_OK)
+        return gm_model_card_says(out, GM_CARD_MERGED);
+    const bool merged = record.export.later_merge || record.figures == NULL;
+    gm_provenance_fini(&record);
+    return merged || gm_model_card_says(out, GM_CARD_MERGED);
+}
+
+/* A trained result is never replaced, since a merge cannot make it again. */
+static enum gm_status output_folder_prepare(const struct gm_merge_order *order, const char *base,
+                                            struct gm_error *err)
+{
+    const char *out = order->folder->out;
+    if ((base != NULL && gm_path_is_same(out, base)) || gm_path_is_same(out, order->adapter))
+        return gm_error_set(err, GM_EXISTS,
+                            "%s: exists already; choose another --out, since the merge reads this "
+                            "folder",
+                            out);
+    if (gm_result_is_in(out) && !has_merged_model(out))
+        return gm_error_set(err, GM_EXISTS,
+                            "%s: exists already, with a trained model; choose another --out", out);
+    order->folder->replaces = order->overwrite;
+    return gm_result_folder_begin(order->folder, true, err);
 }
 
 static enum gm_status model_merge(const struct gm_pretrained *model,
@@ -193,14 +198,14 @@ static enum gm_status model_merge(const struct gm_pretrained *model,
 {
     struct gm_pretrained tower;
     if (model->adapted != NULL) {
-        GM_TRY(output_folder_prepare(order, model->folder, notes, err));
+        GM_TRY(output_folder_prepare(order, model->folder, err));
         return merged_model_write(model, model, order, notes, err);
     }
     if (!gm_result_files_lack_vision_tower(order->adapter))
         return gm_error_set(err, GM_USAGE, "%s holds no adapter, but a whole model",
                             order->adapter);
     GM_TRY(vision_tower_open(order->adapter, model->model, order->base, &tower, err));
-    enum gm_status status = output_folder_prepare(order, tower.folder, notes, err);
+    enum gm_status status = output_folder_prepare(order, tower.folder, err);
     if (status == GM_OK)
         status = merged_model_write(model, &tower, order, notes, err);
     gm_pretrained_close(&tower);
@@ -239,8 +244,8 @@ static enum gm_status record_inherit(const struct gm_pretrained *model,
     return gm_provenance_make(&(struct gm_run_facts){.release = order->release}, record, err);
 }
 
-enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_result_notes *notes,
-                               struct gm_error *err)
+static enum gm_status merge_stage(const struct gm_merge_order *order, struct gm_result_notes *notes,
+                                  struct gm_error *err)
 {
     struct gm_pretrained model;
     *notes = (struct gm_result_notes){.update_kept = NAN};
@@ -267,9 +272,19 @@ enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_res
     char pinned[GM_RESULT_BASE_CHARS];
     base = order->base != NULL ? order->base : gm_result_base_find(order->adapter, pinned);
     if (status == GM_OK)
-        status = gm_model_card_write_merged(order->out, order->adapter, base, &record, err);
+        status = gm_model_card_write_merged(order->out, gm_path_last_part(order->folder->out),
+                                            order->adapter, base, &record, err);
     gm_provenance_fini(&record);
     return status;
+}
+
+enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_result_notes *notes,
+                               struct gm_error *err)
+{
+    struct gm_merge_order staged = *order;
+    staged.out = order->folder->fresh;
+    GM_TRY(merge_stage(&staged, notes, err));
+    return gm_result_folder_publish(order->folder, &notes->warnings, err);
 }
 
 static enum gm_status adapter_merge(const char *folder, const char *base, bool half,

@@ -6,6 +6,7 @@
 
 #include "train/compose/compose.h"
 #include "train/result/model_card.h"
+#include "train/result/result_folder.h"
 
 struct gm_result_notes {
     struct gm_warnings warnings;
@@ -24,6 +25,8 @@ struct gm_merge_order {
     const char *adapter; /* an adapter's folder, or a whole model that lacks its vision tower */
     const char *base;    /* a folder or a pulled model; NULL for the base that `adapter` names */
     const char *out;
+    struct gm_result_folder *folder; /* `out`, which the caller has opened */
+    const atomic_bool *cancelled;
     const char *release; /* Gradmill's version */
     bool half;
     bool gguf;      /* Make the Modelfile name a GGUF file, which the caller adds. */

@@ -99,7 +99,7 @@ static bool modelfile_starts_with(const char *folder, const char *head)
     return begins;
 }
 
-static bool modelfile_is_user_written(const char *folder)
+bool gm_result_modelfile_is_users(const char *folder)
 {
     return gm_pretrained_has(folder, gm_modelfile_name) &&
            !modelfile_starts_with(folder, FIRST_LINE);
@@ -132,7 +132,7 @@ enum gm_status gm_result_modelfile_update(const char *folder, const struct gm_pr
 {
     if (modelfile_starts_with(folder, heads[GM_MODELFILE_GGUF]))
         GM_TRY(gm_result_file_remove(folder, gm_gguf_name, err));
-    return modelfile_is_user_written(folder) ? GM_OK : file_write(folder, record, form, err);
+    return gm_result_modelfile_is_users(folder) ? GM_OK : file_write(folder, record, form, err);
 }
 
 enum gm_status gm_result_modelfile_remove(const char *folder, struct gm_warnings *kept,
@@ -147,7 +147,7 @@ enum gm_status gm_result_modelfile_remove(const char *folder, struct gm_warnings
 
 void gm_result_modelfile_gguf_check(const char *folder, struct gm_warnings *warnings)
 {
-    if (modelfile_is_user_written(folder))
+    if (gm_result_modelfile_is_users(folder))
         gm_warn(warnings, "%s/%s is your own, and stays as it is; it needs the line FROM ./%s",
                 folder, gm_modelfile_name, gm_gguf_name);
     else if (!modelfile_starts_with(folder, heads[GM_MODELFILE_GGUF]))
@@ -197,7 +197,7 @@ static enum gm_status modelfile_digest_update(struct gm_provenance *record, cons
 enum gm_status gm_result_modelfile_use_gguf(const char *folder, struct gm_error *err)
 {
     struct gm_provenance record = {.root = NULL};
-    if (modelfile_is_user_written(folder))
+    if (gm_result_modelfile_is_users(folder))
         return GM_OK;
     if (gm_pretrained_has(folder, gm_provenance_file))
         GM_TRY(gm_provenance_read(folder, &record, err));

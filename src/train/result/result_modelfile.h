@@ -18,6 +18,8 @@ enum gm_modelfile_form {
     GM_MODELFILE_FORM_COUNT
 };
 
+/* Returns whether the folder has a Modelfile that Gradmill does not maintain. */
+bool gm_result_modelfile_is_users(const char *folder);
 /* Call this after a folder's weights have changed. It writes the Modelfile if the folder has a
    whole model in a chat format that text/modelfile.h can translate, and otherwise removes an
    earlier result's Modelfile. A GGUF file that the earlier one named is removed too. */

@@ -22,6 +22,7 @@ struct piece {
 struct plan {
     const struct gm_pretrained *merged;
     const struct gm_weights *tower;
+    const atomic_bool *cancelled; /* may be NULL */
     struct gm_rounding *rounding; /* measures what rounding loses of a merge, or is NULL */
     enum gm_dtype dtype;
     uint32_t count;
@@ -217,8 +218,11 @@ static enum gm_status plan_write_and_free(struct plan *plan, const char *path, s
         status = writer_new(plan, path, &writer, err);
     for (uint32_t i = 0; i < plan->count && status == GM_OK; i++) {
         const struct piece *piece = &plan->pieces[i];
-        status = piece->source.entry != NULL ? source_tensor_copy(piece, writer, err)
-                                             : merged_tensor_write(plan, piece, writer, err);
+        if (plan->cancelled != NULL && atomic_load(plan->cancelled))
+            status = gm_error_set(err, GM_CANCELLED, "stopped, and no model is written");
+        else
+            status = piece->source.entry != NULL ? source_tensor_copy(piece, writer, err)
+                                                 : merged_tensor_write(plan, piece, writer, err);
     }
     gm_mem_free(plan->pieces);
     if (status == GM_OK)
@@ -245,7 +249,7 @@ enum gm_status gm_result_weights_rewrite(const char *path, const struct gm_weigh
 enum gm_status gm_result_weights_merge(const struct gm_pretrained *model,
                                        const struct gm_model *whole, const char *path,
                                        const struct gm_weights *tower, struct gm_rounding *half,
-                                       struct gm_error *err)
+                                       const atomic_bool *cancelled, struct gm_error *err)
 {
     struct plan plan;
     uint32_t count = whole->param_count;
@@ -254,6 +258,7 @@ enum gm_status gm_result_weights_merge(const struct gm_pretrained *model,
     GM_TRY(plan_init(&plan, count, tower, half != NULL, err));
     plan.merged = model;
     plan.rounding = half;
+    plan.cancelled = cancelled;
     enum gm_status status = GM_OK;
     for (uint32_t i = 0; i < whole->param_count && status == GM_OK; i++) {
         const struct gm_param *param = &whole->params[i];

@@ -6,6 +6,8 @@
 #ifndef GM_TRAIN_RESULT_WEIGHTS_H
 #define GM_TRAIN_RESULT_WEIGHTS_H
 
+#include <stdatomic.h>
+
 #include "model/pretrained.h"
 #include "train/result/result_rounding.h"
 
@@ -15,10 +17,11 @@ enum gm_status gm_result_weights_rewrite(const char *path, const struct gm_weigh
 
 /* Writes the merged weights to `path`. `whole` is the base of `model`, or that base with an untied
    head. Unless `half` is NULL, the weights are rounded to bfloat16, and `half` accumulates how much
-   of the adapter's update survives. */
+   of the adapter's update survives. `cancelled` may be NULL. */
 enum gm_status gm_result_weights_merge(const struct gm_pretrained *model,
                                        const struct gm_model *whole, const char *path,
                                        const struct gm_weights *tower, struct gm_rounding *half,
+                                       const atomic_bool *cancelled,
                                        struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -62,22 +62,6 @@ static void kept_lines_read(struct gm_loss_log *log, uint32_t step, struct gm_bu
     gm_file_close(&file);
 }
 
-bool gm_loss_log_is_in(const char *folder)
-{
-    char *path = gm_path_join(folder, "log.jsonl");
-    struct gm_file *file = NULL;
-    char line[LINE_SIZE] = "";
-    const bool read = path != NULL &&
-                      gm_file_open(path, GM_FILE_READ | GM_FILE_STDIO, &file, NULL) == GM_OK &&
-                      fgets(line, sizeof line, gm_file_stdio(file)) != NULL;
-    gm_file_close(&file);
-    gm_mem_free(path);
-    return read && (strstr(line, "{\"step\":0,\"reward_validation\":") == line ||
-                    strstr(line, "{\"step\":0,\"loss_validation\":") == line ||
-                    (strstr(line, "{\"step\":1,\"loss\":") == line &&
-                     strstr(line, ",\"tokens_per_s\":") != NULL));
-}
-
 void gm_loss_log_points(const char *folder, struct gm_buf *out)
 {
     char *path = gm_path_join(folder, "log.jsonl"), line[LINE_SIZE];

@@ -44,8 +44,6 @@ size_t gm_log_reward_figures(const struct gm_reward_history *history,
                              const struct gm_reward_point *point,
                              struct gm_log_figure out[static GM_LOG_REWARD_FIGURES_MAX]);
 
-/* Returns whether the folder has a log.jsonl that begins like one written by Gradmill. */
-bool gm_loss_log_is_in(const char *folder);
 /* Appends the losses in the folder's log to `out`, encoded like a broker's loss curve
    (job/best.h). */
 void gm_loss_log_points(const char *folder, struct gm_buf *out);

@@ -23,6 +23,8 @@
      "and no --out, and --memory may be more than this machine has",                               \
      NULL},                                                                                        \
     {"--resume", NULL, "resume an interrupted run from its checkpoint in DIR", NULL},              \
+    {"--forget-options", NULL,                                                                     \
+     "with --resume: do not keep the stopped run's --merge, --half and --keep-checkpoints", NULL}, \
     {"--for", "TIME",                                                                              \
      "save the state and exit with code 75 within this time, such as 55m; the same command then "  \
      "continues the run, and succeeds once it is finished",                                        \

@@ -4,66 +4,65 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "base/scratch.h"
 #include "base/text.h"
 #include "model/adapter.h"
 #include "model/families/exported.h"
+#include "model/pretrained.h"
 #include "model/private_folder.h"
-#include "train/result/model_card.h"
-#include "train/run/loss_log.h"
+#include "train/local/local_job.h"
+#include "train/result/provenance.h"
 #include "train/run/value.h"
+
+static const struct gm_own blob_files[] = {
+    {.name = GM_OWN_HASH "*"}, {.name = ".new-??????"}, {.name = NULL}};
+
+/* The checkpoint goes first, since the run counts as stopped while it is there. The Python package
+   sets an earlier run's job file aside here. */
+static const struct gm_own state_files[] = {
+    {"checkpoint.cbor", .beside = "run.json"},
+    {"checkpoint.cbor", .beside = "blobs"},
+    {"states.json", .begins = "{*\"states\":*"},
+    {"run.json", .begins = "{\"job_file\":*"},
+    {"blobs", .inside = blob_files},
+    {.name = "gradmill-old-*"},
+    {.name = NULL},
+};
+static const struct gm_own run_files[] = {{"state", .inside = state_files}, {.name = NULL}};
 
 static enum gm_status paths_make(struct gm_outdir *dir, const char *path, struct gm_error *err)
 {
     dir->path = gm_mem_copy_text(path);
     dir->model = gm_path_join(path, "model.safetensors");
     dir->adapter = gm_path_join(path, gm_adapter_weights_file);
-    dir->config = gm_path_join(path, "config.json");
     dir->state = gm_path_join(path, "state");
     if (dir->state != NULL) {
         dir->checkpoint = gm_path_join(dir->state, "checkpoint.cbor");
         dir->blobs = gm_path_join(dir->state, "blobs");
     }
-    if (dir->path == NULL || dir->model == NULL || dir->adapter == NULL || dir->config == NULL ||
+    if (dir->path == NULL || dir->model == NULL || dir->adapter == NULL ||
         dir->checkpoint == NULL || dir->blobs == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", path);
     return GM_OK;
 }
 
-/* As the model will be written: a folder that takes none says so before the work, not after it. */
-static enum gm_status folder_try(const char *path, struct gm_error *err)
-{
-    static const uint8_t byte = 0;
-    char *file = gm_path_join(path, ".gradmill-try");
-    if (file == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", path);
-    enum gm_status status = gm_file_write(file, 0644, (struct gm_bytes){&byte, 1}, err);
-    gm_path_discard(file);
-    gm_mem_free(file);
-    return status;
-}
-
 /* An export keeps its starting weights under the name that a result has, and no result repeats the
    frozen ones. */
-static enum gm_status export_check(const struct gm_outdir *dir, struct gm_error *err)
+static enum gm_status export_check(const char *path, struct gm_error *err)
 {
-    if (gm_path_exists(dir->model) && !gm_path_exists(dir->config) &&
-        gm_exported_is_file(dir->path, "graph.json"))
+    if (gm_pretrained_has(path, "model.safetensors") && !gm_pretrained_has(path, "config.json") &&
+        gm_exported_is_file(path, "graph.json"))
         return gm_error_set(err, GM_EXISTS,
-                            "%s: exists already, and has the starting weights of an exported "
-                            "model; choose another --out",
-                            dir->model);
+                            "%s/model.safetensors: exists already, and has the starting weights of "
+                            "an exported model; choose another --out",
+                            path);
     return GM_OK;
 }
 
-enum gm_status gm_outdir_result_check(const struct gm_outdir *dir, enum gm_outdir_mode mode,
-                                      struct gm_error *err)
+static enum gm_status result_check(const struct gm_outdir *dir, enum gm_outdir_mode mode,
+                                   struct gm_error *err)
 {
-    GM_TRY(export_check(dir, err));
     const char *there = gm_path_exists(dir->model) ? dir->model : dir->adapter;
-    /* No result has both, so a model beside an adapter is somebody else's. */
-    const bool ours = !(there == dir->model && gm_path_exists(dir->adapter)) &&
-                      (gm_loss_log_is_in(dir->path) || gm_model_card_says(dir->path, GM_CARD_ANY));
+    const bool ours = gm_result_is_in(dir->path);
     if (!gm_path_exists(there) || (ours && mode == GM_OUTDIR_OVERWRITE))
         return GM_OK;
     if (mode == GM_OUTDIR_RESUME && gm_path_exists(dir->checkpoint))
@@ -83,13 +82,28 @@ enum gm_status gm_outdir_result_check(const struct gm_outdir *dir, enum gm_outdi
         advice, there == dir->model ? "model.base" : "adapter.from");
 }
 
-/* The folder state/ itself is locked, so that a run that fails leaves no file. NFS cannot do that.
- */
-static enum gm_status lock_take(struct gm_outdir *dir, struct gm_error *err)
+/* A run that is killed after it has written its result leaves its state. */
+static void spent_state_remove(const char *path)
 {
-    if (gm_dir_open(dir->state, &dir->lock, NULL) == GM_OK &&
-        gm_dir_try_lock(dir->lock, NULL) == GM_BUSY)
-        return gm_error_set(err, GM_BUSY, "%s: another run is using this folder", dir->path);
+    char state[GM_PATH_MAX], checkpoint[GM_PATH_MAX];
+    struct gm_provenance record;
+    struct gm_hash job;
+    (void)gm_path_make(checkpoint, gm_path_make(state, path, "state"), "checkpoint.cbor");
+    if (!gm_path_exists(state) || gm_provenance_read(path, &record, NULL) != GM_OK)
+        return;
+    if (!gm_path_exists(checkpoint) ||
+        (record.job_hash != NULL && gm_hash_from_hex(&job, record.job_hash) &&
+         gm_local_state_is_behind(checkpoint, &job, (uint32_t)record.step)))
+        gm_own_remove(state, state_files);
+    gm_provenance_fini(&record);
+}
+
+static enum gm_status folder_open(struct gm_result_folder *folder, const char *path,
+                                  struct gm_error *err)
+{
+    GM_TRY(export_check(path, err));
+    GM_TRY(gm_result_folder_open(folder, path, err));
+    spent_state_remove(path);
     return GM_OK;
 }
 
@@ -97,74 +111,59 @@ static enum gm_status open_checked(struct gm_outdir *dir, const char *path,
                                    enum gm_outdir_mode mode, struct gm_error *err)
 {
     GM_TRY(paths_make(dir, path, err));
-    if (mode != GM_OUTDIR_CONTINUE)
-        GM_TRY(gm_outdir_result_check(dir, mode, err));
-    GM_TRY(gm_dir_make(dir->blobs, 0755, err));
-    GM_TRY(lock_take(dir, err));
+    GM_TRY(folder_open(&dir->folder, path, err));
+    dir->folder.replaces = mode == GM_OUTDIR_OVERWRITE;
+    if (mode != GM_OUTDIR_CONTINUE || !gm_pretrained_has(path, gm_provenance_file))
+        GM_TRY(result_check(dir, mode == GM_OUTDIR_CONTINUE ? GM_OUTDIR_RESUME : mode, err));
+    GM_TRY(gm_own_check(path, gm_result_log_files, NULL, err));
+    GM_TRY(gm_own_check(path, run_files, NULL, err));
     if (gm_path_exists(dir->checkpoint) && mode == GM_OUTDIR_NEW)
         return gm_error_set(
             err, GM_EXISTS,
             "%s: holds an interrupted run; --resume continues it, and --overwrite starts anew",
             dir->checkpoint);
-    return folder_try(path, err);
+    return gm_dir_make(dir->blobs, 0755, err);
 }
 
 enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, enum gm_outdir_mode mode,
                               struct gm_error *err)
 {
     *dir = (struct gm_outdir){0};
-    enum gm_status status = open_checked(dir, path, mode, err);
-    if (status != GM_OK)
-        gm_outdir_fini(dir);
-    return status;
+    const enum gm_status status = open_checked(dir, path, mode, err);
+    return status == GM_OK ? GM_OK : gm_outdir_close(dir, status, err);
 }
 
-enum gm_status gm_outdir_idle_check(struct gm_call *call, const char *path, struct gm_error *err)
+enum gm_status gm_outdir_claim(struct gm_result_folder *folder, const char *path,
+                               struct gm_error *err)
 {
-    struct gm_outdir dir = {0};
-    enum gm_status status = paths_make(&dir, path, err);
-    if (status == GM_OK)
-        status = export_check(&dir, err);
-    if (status == GM_OK)
-        status = lock_take(&dir, err);
-    if (status == GM_OK && gm_path_exists(dir.checkpoint))
-        gm_call_log(call, GM_LOG_WARN,
-                    "%s holds a stopped run, which cannot be resumed beside another model", path);
-    gm_outdir_fini(&dir);
-    return status;
+    GM_TRY(folder_open(folder, path, err));
+    if (gm_pretrained_has(path, "state/checkpoint.cbor"))
+        return gm_error_set(err, GM_EXISTS,
+                            "%s holds a stopped run, which could not be resumed beside another "
+                            "model; choose another --out",
+                            path);
+    return GM_OK;
 }
 
-enum gm_status gm_outdir_config_check(const struct gm_outdir *dir, const char *text,
-                                      struct gm_error *err)
+enum gm_status gm_outdir_close(struct gm_outdir *dir, enum gm_status status, struct gm_error *err)
 {
-    struct gm_buf found;
-    gm_buf_init(&found, GM_JSON_SIZE_MAX);
-    enum gm_status status = GM_OK;
-    if (gm_file_read(dir->config, &found, NULL) == GM_OK &&
-        (found.size_bytes != strlen(text) || memcmp(found.data, text, found.size_bytes) != 0))
-        status = gm_error_set(err, GM_EXISTS, "%s: holds another model; choose another --out",
-                              dir->config);
-    gm_buf_fini(&found);
-    return status;
-}
-
-void gm_outdir_fini(struct gm_outdir *dir)
-{
-    gm_dir_close(&dir->lock);
+    if (dir->folder.is_open && gm_dir_remove(dir->blobs, NULL) == GM_OK)
+        (void)gm_dir_remove(dir->state, NULL);
+    (void)gm_result_folder_close(&dir->folder, status, err);
     gm_mem_free(dir->path);
     gm_mem_free(dir->model);
     gm_mem_free(dir->adapter);
-    gm_mem_free(dir->config);
     gm_mem_free(dir->state);
     gm_mem_free(dir->checkpoint);
     gm_mem_free(dir->blobs);
     *dir = (struct gm_outdir){0};
+    return status;
 }
 
 void gm_outdir_clean(const struct gm_outdir *dir)
 {
     if (dir->state != NULL)
-        gm_tree_remove(dir->state);
+        gm_own_remove(dir->state, state_files);
 }
 
 /* A path need not be UTF-8, so its exact bytes are given too. */

@@ -5,18 +5,17 @@
 
 #include <stdbool.h>
 
-#include "base/os/dir.h"
 #include "call/context.h"
+#include "train/result/result_folder.h"
 
 struct gm_outdir {
     char *path;
     char *model;
     char *adapter;
-    char *config;
     char *state;
     char *checkpoint;
     char *blobs;
-    struct gm_dir *lock; /* of state/ */
+    struct gm_result_folder folder;
 };
 
 enum gm_outdir_mode {
@@ -31,18 +30,13 @@ enum gm_outdir_mode {
    nothing is held. */
 enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, enum gm_outdir_mode mode,
                               struct gm_error *err) GM_MUST_USE;
-/* GM_EXISTS: the folder has a model that `mode` has no use for. */
-enum gm_status gm_outdir_result_check(const struct gm_outdir *dir, enum gm_outdir_mode mode,
-                                      struct gm_error *err) GM_MUST_USE;
-/* For other verbs that write a model. GM_BUSY: a run has the folder. Warns of a stopped one.
-   GM_EXISTS: gradmill.export wrote the folder. */
-enum gm_status gm_outdir_idle_check(struct gm_call *call, const char *path,
-                                    struct gm_error *err) GM_MUST_USE;
-/* GM_EXISTS: a config.json is there already that is not `text`. */
-enum gm_status gm_outdir_config_check(const struct gm_outdir *dir, const char *text,
-                                      struct gm_error *err) GM_MUST_USE;
-void gm_outdir_fini(struct gm_outdir *dir);
-/* Removes state/ and blobs that nobody needs once the model is written. */
+/* Opens the folder for another verb that writes a model. GM_EXISTS: it has a stopped run, or
+ * gradmill.export wrote it. gm_result_folder_close follows in any case. */
+enum gm_status gm_outdir_claim(struct gm_result_folder *folder, const char *path,
+                               struct gm_error *err) GM_MUST_USE;
+/* `status` is how the run has ended, and is returned. */
+enum gm_status gm_outdir_close(struct gm_outdir *dir, enum gm_status status, struct gm_error *err);
+/* Removes our files in state/, which nobody needs once the model is written. */
 void gm_outdir_clean(const struct gm_outdir *dir);
 
 /* Implements gradmill_private_folder. `ctx` points to the path of the result's folder. */

@@ -102,6 +102,20 @@ static enum gm_status run_json_write(const struct gm_outdir *dir, const struct g
     return status;
 }
 
+void gm_resume_options_adopt(const struct gm_args *args, const struct gm_outdir *dir,
+                             struct gm_saver *saver)
+{
+    const bool adopts = gm_args_has(args, "--resume") && !gm_args_has(args, "--forget-options");
+    struct gm_json *run = adopts ? gm_json_find(dir->state, run_file) : NULL;
+    const json_t *options = run != NULL ? json_object_get(run->root, "options") : NULL;
+    const json_t *keep = json_object_get(options, "keep_checkpoints");
+    saver->merge |= json_is_true(json_object_get(options, "merge"));
+    saver->half |= json_is_true(json_object_get(options, "half"));
+    if (json_is_integer(keep) && !gm_args_chosen(args, "--keep-checkpoints"))
+        saver->keep = (uint32_t)json_integer_value(keep);
+    gm_json_free(run);
+}
+
 /* ---- explaining how the job has changed ---- */
 
 static void value_append(struct gm_buf *out, const char *before, const json_t *value)
@@ -158,28 +172,12 @@ static enum gm_status failure_explain(const struct gm_outdir *dir, const struct 
     return err->status;
 }
 
-static void options_compare(struct gm_call *call, const struct gm_json *run,
-                            const struct gm_saver *saver)
-{
-    const json_t *options = json_object_get(run->root, "options");
-    const json_int_t keep = json_integer_value(json_object_get(options, "keep_checkpoints"));
-    for (int i = 0; i < 2; i++) {
-        const char *name = i == 0 ? "merge" : "half";
-        if (json_is_true(json_object_get(options, name)) && !(i == 0 ? saver->merge : saver->half))
-            gm_call_log(call, GM_LOG_WARN, "the stopped run had --%s, and this one does not", name);
-    }
-    if (keep > saver->keep)
-        gm_call_log(call, GM_LOG_WARN,
-                    "the stopped run had --keep-checkpoints %lld, and this one keeps %u", keep,
-                    saver->keep);
-}
-
 /* ---- starting or resuming ---- */
 
 static void start_over_warn(struct gm_call *call, const struct gm_outdir *dir,
                             const struct gm_saver *saver, const struct gm_error *why)
 {
-    const uint32_t newest = gm_saver_newest_step(saver);
+    const uint32_t newest = gm_checkpoint_newest_step(dir->path);
     char unused[256] = "";
     if (newest != 0)
         (void)snprintf(unused, sizeof unused,
@@ -213,8 +211,6 @@ static enum gm_status state_resume(struct gm_call *call, const struct gm_outdir 
     const enum gm_status status = gm_local_resume(saver->local, dir->checkpoint, err);
     if (status != GM_OK && status != GM_NOT_FOUND)
         return run != NULL ? failure_explain(dir, run, saver->local->composed->job, err) : status;
-    if (run != NULL)
-        options_compare(call, run, saver);
     if (status == GM_OK) {
         gm_states_load(saver->states, dir->state, saver->local->step);
         resumption_log(call, saver->local);
@@ -241,16 +237,6 @@ enum gm_status gm_resume_begin(struct gm_call *call, const struct gm_outdir *dir
                     "an earlier release began this run, so its files are read as they were then, "
                     "without the changelog's corrections, and it has not noted --merge or --half");
     return GM_OK;
-}
-
-enum gm_status gm_resume_result_discard(const struct gm_outdir *dir, const struct gm_job *job,
-                                        bool done, struct gm_error *err)
-{
-    struct gm_warnings kept = {0};
-    if (!gm_path_exists(dir->model) && !gm_path_exists(dir->adapter))
-        return GM_OK;
-    return done ? gm_result_files_remove(dir->path, job->base, &kept, err)
-                : gm_outdir_result_check(dir, GM_OUTDIR_RESUME, err);
 }
 
 bool gm_train_ssh_pool_find(const char *out, char pool[static GM_PATH_MAX])

@@ -31,6 +31,9 @@ uint64_t gm_resume_version_find(const char *out);
 struct gm_job_source gm_resume_job_source_adjust(const struct gm_args *args,
                                                  const struct gm_outdir *dir,
                                                  struct gm_job_source source);
+/* Gives a resumed run the --merge, --half and --keep-checkpoints of the stopped one. */
+void gm_resume_options_adopt(const struct gm_args *args, const struct gm_outdir *dir,
+                             struct gm_saver *saver);
 /* For --overwrite: removes what an earlier run has left in the folder. */
 enum gm_status gm_resume_clear(struct gm_call *call, const struct gm_outdir *dir,
                                const struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
@@ -39,10 +42,5 @@ enum gm_status gm_resume_clear(struct gm_call *call, const struct gm_outdir *dir
    --resume, and logs which it did. */
 enum gm_status gm_resume_begin(struct gm_call *call, const struct gm_outdir *dir,
                                const struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
-/* Removes the partial result that a run leaves if it is killed after its last step. Returns
-   GM_EXISTS if the folder has a model although the run is not `done`, since that model is not this
-   run's. */
-enum gm_status gm_resume_result_discard(const struct gm_outdir *dir, const struct gm_job *job,
-                                        bool done, struct gm_error *err) GM_MUST_USE;
 
 #endif

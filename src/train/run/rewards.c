@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/own/own.h"
 #include "base/text.h"
 #include "inference/answer_json.h"
 #include "model/pretrained.h"
@@ -120,6 +121,7 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
     source->continues = run_keeps_record(source);
     if (source->continues)
         return own_record_check(source, err);
+    GM_TRY(gm_own_file_check(source->paths[OWN], "{\"step\":*,\"index\":*", err));
     if (gm_args_has(&call->args, "--overwrite"))
         return new_record_place(source, err);
     return gm_error_set(err, GM_EXISTS,

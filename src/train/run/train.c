@@ -10,6 +10,7 @@
 #include "call/version.h"
 #include "job/diloco.h"
 #include "job/evaluation.h"
+#include "model/pretrained.h"
 #include "model/private_folder.h"
 #include "train/local/exported_precision.h"
 #include "train/local/local_job.h"
@@ -287,8 +288,8 @@ static enum gm_status steps_run(struct gm_training *train, struct gm_error *err)
     if (!train->continues)
         return GM_OK;
     /* Stop if no time is left to write the result. Merging takes about as long as the preparation,
-       since both go through the whole base. Otherwise save the last step's state, by which a run
-       that is killed while it writes its result is recognized later. */
+       since both go through the whole base. Otherwise save the last step's state, so that a run
+       which is killed while it writes its result repeats no step. */
     if (gm_deadline_must_stop(train->deadline, train->deadline->state.save_ms +
                                                    (train->saver.merge ? train->prepare_ms : 0)))
         return early_stop_save(train, err);
@@ -300,15 +301,18 @@ static enum gm_status steps_run(struct gm_training *train, struct gm_error *err)
 static enum gm_status folder_open(struct gm_training *train, struct gm_error *err)
 {
     const struct gm_outdir *dir = &train->dir;
+    const char *trace = gm_args_value(train->args, "--profile-out");
+    if (trace != NULL)
+        GM_TRY(gm_own_file_check(trace, "{\"traceEvents\":?\n*", err));
     GM_TRY(gm_resume_folder_open(&train->call->args, train->part.out, train->continues, &train->dir,
                                  err));
     struct gm_error why;
     if (gm_args_has(train->args, "--resume") && gm_private_folder_check(dir->path, &why) != GM_OK)
         gm_call_log(train->call, GM_LOG_WARN, "%s", why.text);
-    train->replaces = gm_args_has(train->args, "--overwrite") &&
-                      (gm_path_exists(dir->model) || gm_path_exists(dir->adapter) ||
-                       gm_path_exists(dir->checkpoint) ||
-                       gm_saver_newest_step(&(struct gm_saver){.out = dir->path}) != 0);
+    train->replaces =
+        gm_args_has(train->args, "--overwrite") &&
+        (gm_path_exists(dir->checkpoint) || gm_result_is_in(dir->path) ||
+         gm_pretrained_has(dir->path, "best") || gm_checkpoint_newest_step(dir->path) != 0);
     GM_TRY(gm_blob_store_open(dir->blobs, 0, &train->store, err));
     gm_blob_store_cancel_on(train->store, train->deadline->interrupted);
     const struct gm_job_source source =
@@ -326,14 +330,8 @@ static enum gm_status train_prepare(struct gm_training *train, struct gm_error *
     if (gm_training_has_rollouts(train))
         GM_TRY(gm_reward_source_open(&train->rewards, train->call, &train->composed,
                                      train->dir.path, err));
-    const struct gm_model *whole =
-        train->composed.model->base != NULL ? train->composed.model->base : train->composed.model;
-    const bool merge = gm_args_has(train->args, "--merge");
-    if (merge && whole == train->composed.model)
+    if (gm_args_has(train->args, "--merge") && train->composed.model->base == NULL)
         return gm_error_set(err, GM_USAGE, "--merge: the job trains no adapter");
-    if (!gm_args_has(train->args, "--resume") && !gm_path_exists(train->dir.model) &&
-        (merge || whole == train->composed.model))
-        GM_TRY(gm_outdir_config_check(&train->dir, whole->config_text, err));
     GM_TRY(gm_train_devices_open(&train->devices, train->call, &train->composed, err));
     /* A run that is resumed or replayed has passed this check before. */
     if (train->replay == NULL && (train->replaces || !gm_path_exists(train->dir.checkpoint)))
@@ -349,14 +347,15 @@ static enum gm_status train_prepare(struct gm_training *train, struct gm_error *
     train->local->watch =
         (struct gm_round_watch){train->deadline->interrupted, gm_training_inner_step_emit, train};
     train->saver = (struct gm_saver){.local = train->local,
-                                     .out = train->dir.path,
-                                     .scratch = train->dir.state,
+                                     .folder = &train->dir.folder,
                                      .keep = (uint32_t)keep,
-                                     .merge = merge,
+                                     .merge = gm_args_has(train->args, "--merge"),
                                      .release = gm_release,
                                      .states = json_array(),
                                      .rewards = &train->rewards.history,
                                      .half = gm_args_has(train->args, "--half")};
+    gm_resume_options_adopt(train->args, &train->dir, &train->saver);
+    train->saver.merge &= train->composed.model->base != NULL; /* The job may have changed. */
     if (train->replay == NULL)
         train->saver.origin = gm_origin_make_or_warn(train->call, &train->composed);
     GM_TRY(gm_saver_begin(&train->saver, err));
@@ -400,9 +399,6 @@ static enum gm_status train_prepare_and_run(struct gm_training *train, struct gm
     if (gm_training_has_rollouts(train))
         GM_TRY(
             gm_reward_source_resume(&train->rewards, train->local->step, train->local->best, err));
-    if (train->continues)
-        GM_TRY(gm_resume_result_discard(&train->dir, train->composed.job,
-                                        gm_training_is_done(train), err));
     gm_blob_store_sweep(train->store);
     /* Until a save has been timed, its duration is estimated from that of loading the job. */
     train->prepare_ms = since_ms(begin_ns);
@@ -427,8 +423,9 @@ static enum gm_status train_prepare_and_run(struct gm_training *train, struct gm
     return gm_call_result(train->call, gm_training_result_json(train, &params), err);
 }
 
-static void train_fini(struct gm_training *train, bool done)
+static void train_fini(struct gm_training *train, enum gm_status status, struct gm_error *err)
 {
+    const bool done = status == GM_OK;
     gm_reward_source_close(&train->rewards);
     gm_saver_fini(&train->saver);
     gm_local_free(train->local);
@@ -442,7 +439,7 @@ static void train_fini(struct gm_training *train, bool done)
         gm_outdir_clean(&train->dir);
     if (train->replaces && done)
         gm_private_folder_tidy(train->dir.path);
-    gm_outdir_fini(&train->dir);
+    (void)gm_outdir_close(&train->dir, status, err);
 }
 
 static enum gm_status training_session_run(struct gm_call *call, const struct gm_train_part *part,
@@ -462,7 +459,7 @@ static enum gm_status training_session_run(struct gm_call *call, const struct gm
     const enum gm_status status = train_prepare_and_run(train, err);
     if (replay != NULL && train->local != NULL)
         replay->step = train->local->step;
-    train_fini(train, status == GM_OK);
+    train_fini(train, status, err);
     gm_mem_free(train);
     return status;
 }

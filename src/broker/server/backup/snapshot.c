@@ -2,6 +2,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/own/own.h"
 #include "base/scratch.h"
 
 /* Adds the transparency log to the snapshot. The checkpoint is copied first, because the entries
@@ -69,10 +70,13 @@ enum gm_status gm_snapshot_take(struct gm_snapshot *still, const char *folder,
                                 const char *log_folder, const atomic_bool *stop,
                                 struct gm_error *err)
 {
+    static const struct gm_own files[] = {{"still", .beside = "still.lock"}, {.name = NULL}};
+    *still = (struct gm_snapshot){.folder = NULL};
+    GM_TRY(gm_own_check(folder, files, NULL, err));
     char *path = gm_path_join(folder, "state.db");
     char *lock = gm_path_join(folder, "still.lock");
     enum gm_status status = GM_OK;
-    *still = (struct gm_snapshot){.folder = gm_path_join(folder, "still")};
+    still->folder = gm_path_join(folder, "still");
     if (path == NULL || lock == NULL || still->folder == NULL)
         status = gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder);
     else if (!gm_path_exists(path))
