@@ -17,7 +17,6 @@ import os
 import re
 import shutil
 import sys
-import tempfile
 import urllib.parse
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial

@@ -169,8 +169,10 @@ enum gm_status gm_buyer_job_submit(struct gm_buyer *buyer, struct gm_error *err)
         return gm_error_set(err, GM_USAGE, "--set needs a job file: a resumed job cannot change");
     GM_TRY(gm_budget_read(args, &limits, err));
     if (state != NULL && limits.budget.second.size_bytes == 0 && gm_moved_job_had_second(state))
-        gm_call_log(buyer->call, GM_LOG_WARN,
-                    "this job had a named second key, but without --second this broker draws one");
+        return gm_error_set(err, GM_USAGE,
+                            "this job had a named second key, so name one with --second; or remove "
+                            "%s/second.txt, and this broker draws one",
+                            state);
     if (gm_args_has(args, "--dry-run"))
         return job_quote(buyer, &source, state, &limits.budget, err);
     buyer->transfer.what = "sending";

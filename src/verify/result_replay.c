@@ -87,13 +87,19 @@ static enum gm_status export_compare(const struct gm_result_check *check, const 
     char merged[RUN_CHARS + 16];
     struct gm_result_notes notes;
     struct gm_provenance own;
+    struct gm_result_folder folder = {.is_open = false};
     const struct gm_merge_order order = {.adapter = run,
                                          .out = merged,
+                                         .folder = &folder,
+                                         .overwrite = true,
                                          .release = gm_release,
                                          .half = check->record.export.later_half};
     (void)snprintf(merged, sizeof merged, "%s/merged", run);
-    if (needs_separate_merge(&check->record))
-        GM_TRY(gm_result_merge(&order, &notes, err));
+    if (needs_separate_merge(&check->record)) {
+        const enum gm_status opened = gm_result_folder_open(&folder, merged, err);
+        GM_TRY(gm_result_folder_close(
+            &folder, opened == GM_OK ? gm_result_merge(&order, &notes, err) : opened, err));
+    }
     GM_TRY(gm_provenance_read(needs_separate_merge(&check->record) ? merged : run, &own, err));
     enum gm_status status = gm_result_files_compare(check, own.files, true, err);
     if (status == GM_OK)

@@ -70,11 +70,10 @@ cp job-whole/model.safetensors stopped/
 expect 4 'beside a stopped run' train job.json --out stopped --for 1h
 rm stopped/model.safetensors
 
-# A run that was killed while it wrote its result writes it again.
+# A run that has stopped after its last step only writes its result.
 for step in 2 3 4 5; do expect 75 "stopped after step $step of 5" train job.json --out stopped --for 1ms; done
-head -c 100 job-whole/model.safetensors >stopped/model.safetensors
 expect 0 . train job.json --out stopped --for 1h
-diff -r -x runs -x log.jsonl job-whole stopped || fail "the result was not written again"
+diff -r -x runs -x log.jsonl job-whole stopped || fail "the result was not written"
 
 # A time limit stops a job that would otherwise run for hours.
 job_write long 1000000

@@ -302,7 +302,8 @@ class Resuming(Case):
         job(train=self.LONG, data={"validation": 0.2})
         first = json.loads(pathlib.Path("out/log.jsonl").read_text().splitlines()[0])
         done = self.train("out", "--resume")
-        self.saw("resuming after step", "the stopped run had --merge")
+        self.saw("resuming after step")
+        self.assertIn("model.safetensors", os.listdir("out"))
         self.assertEqual(done["loss_validation_first"], first["loss_validation"])
 
     def test_without_a_state_it_says_that_it_starts_over(self):
@@ -364,12 +365,9 @@ class Resuming(Case):
         ]
         for name in mine:
             write(name, "{}")
-        self.train("own", "--overwrite")
-        self.saw("is now own/tokenizer.model.old")
-        mine[1] += ".old"
-        job(adapter=None)
-        self.train("own", "--overwrite", code=4)
-        self.assertEqual([read(name) for name in mine], [{}] * 3)
+            self.train("own", "--overwrite", code=4)
+            self.assertEqual(read(name), {})
+            os.remove(name)
         shutil.copy("foreign/model.safetensors", "own")
         self.train("own", "--overwrite", code=4)
         self.saw("Gradmill did not write it")
@@ -398,11 +396,14 @@ class Resuming(Case):
             self.run_("merge", "adapter", "--out", "out", code=6)
             run.send_signal(signal.SIGINT)
             run.communicate()
-        self.run_("merge", "adapter", "--out", "out")
+        self.run_("merge", "adapter", "--out", "out", "--overwrite", code=4)
         self.saw("holds a stopped run")
+        self.run_("merge", "adapter", "--out", "merged")
+        shutil.copytree("merged", "out", dirs_exist_ok=True)
         self.train("out", "--resume", code=4)
         self.saw("move it away")
         self.saw_no("--overwrite")
+        shutil.rmtree("out/state")
         self.run_("merge", "adapter", "--base", "out", "--out", "out", "--overwrite", code=4)
         self.saw("the merge reads this folder")
 
@@ -645,7 +646,7 @@ class Configs(Case):
     def test_sentencepieces_file_is_carried_without_changing_a_hash(self):
         job()
         write("mine/tokenizer.model", "mine")
-        self.train("mine")
+        self.train("mine", code=4)
         self.assertEqual(pathlib.Path("mine/tokenizer.model").read_text(), "mine")
         self.train("without")
         pathlib.Path("base/tokenizer.model").write_bytes(b"\xff\0\xfe")

@@ -449,7 +449,7 @@ has_tokens() { # WORKER KIND [COUNT]
 
 # The params of the market: $params.
 market_fetch() {
-    params=$(ask fetch "$job" --out "$dir/fetched" --json | text_field params)
+    params=$(ask fetch "$job" --out "$dir/fetched" --overwrite --json | text_field params)
     [ -n "$params" ] || fail "no weights were fetched"
 }
 

@@ -81,10 +81,11 @@ grep -qxF "$(head -n 1 verified.txt)" result.txt || fail "submit did not verify"
 mkdir again
 echo precious >other.txt
 for link in 'ln -sr' ln; do # The second time, the model is there already.
-    $link other.txt again/model.safetensors.part
+    mkdir again/.gradmill-staging
+    $link other.txt again/.gradmill-staging/download-.part
     "$gradmill" fetch job --out again || fail "fetch ended with $?"
     [ "$(cat other.txt)" = precious ] || fail "fetch wrote through a link"
-    [ ! -e again/model.safetensors.part ] || fail "fetch left a part"
+    [ ! -e again/.gradmill-staging ] || fail "fetch left a part"
 done
 
 export XDG_CONFIG_HOME="$dir/theirs"

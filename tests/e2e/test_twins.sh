@@ -88,7 +88,8 @@ submit twins --second "$dir/own.key.pub"
 until_true job_says 'waits for a worker'
 ask fetch "$job" --state --out "$dir/way" >/dev/null 2>&1 || fail "the job cannot be moved"
 ask cancel "$job" >/dev/null 2>&1
-ask submit --state "$dir/way" --dry-run 2>&1 | grep -q 'had a named second key' || fail "a move drops --second in silence"
+! ask submit --state "$dir/way" --dry-run >"$dir/moved.txt" 2>&1 || fail "a move drops --second"
+grep -q 'had a named second key' "$dir/moved.txt" || fail "the move is refused with $(cat "$dir/moved.txt")"
 say "ok: a named second key"
 
 # The cheating worker is offline when its twin's result differs, and the buyer cancels the job. The

@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import re
 import shutil
 import signal
 import tarfile
@@ -43,7 +44,8 @@ class Foreign(Verbs):
             self.assertRegex(said(), r"\bout\b")
             self.assertNotRegex(said(), r"step +1\b|(?m:^job )")
             changed = {name for name in files().keys() - before.keys() if name != "lock"}
-            self.assertFalse(changed if "sweep" not in command else None, said())
+            # A sweep keeps its record, and a broker its empty folders.
+            self.assertFalse(changed and not re.search("sweep|broker", command), changed)
         return code == 0
 
     def test_each_verb_refuses_or_spares(self):

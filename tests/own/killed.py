@@ -15,6 +15,7 @@ from verbs import COMMANDS, READY, Verbs, files, must, run, said, write
 KILLER = {"LD_PRELOAD": os.path.abspath(sys.argv.pop(1))}
 SEED = int(os.environ.get("GM_SEED") or random.randrange(1 << 32))
 KILLS = 20
+CASES = os.environ.get("GM_CASES", ",".join(COMMANDS)).split(",")  # to repeat a failure
 UNRELATED = ("notes.txt", "state/notes.txt", "model.safetensors.backup", ".hidden", "new/old")
 EARLIER = {"train anew": "adapter", "merge anew": "merged", "fetch anew": "adapter"}
 # A repeated command may find that the first has finished, or that it must be told to go on.
@@ -51,7 +52,8 @@ class Killed(Verbs):
         print(f"GM_SEED={SEED}")
         draw = random.Random(SEED)
         must("merge adapter --out merged")
-        for case, command in COMMANDS.items():
+        for case in CASES:
+            command = COMMANDS[case]
             self.prepare(case)
             self.assertEqual(run(command, KILL_COUNT="count", **KILLER), 0, said())
             whole, count = self.outcome(), int(pathlib.Path("count").read_text())

@@ -17,6 +17,7 @@ from tiny_chat import job, model, write
 
 PROGRAM = os.path.abspath(sys.argv.pop(1))
 PATIENCE_S = 120
+BROKER = "broker --open --key broker.key --house house.key.pub --listen tcp://127.0.0.1:0"
 
 # Each verb writes below the folder "out". The keys are only names for the cases.
 COMMANDS = {
@@ -37,7 +38,7 @@ COMMANDS = {
     "submit": "submit job.json --workers any --out out",
     "worker": "worker --key guest.key --dir out --disk 1MiB",
     "data": "data add rows table.csv --policy policy.json --dir out",
-    "broker": "broker --open --key broker.key --dir out --listen tcp://127.0.0.1:0",
+    "broker": f"{BROKER} --dir out",
 }
 # These would take seconds, so only their refusal is tried.
 SLOW = ("bench --key me.key --out out/file", "bench --svg out/file", "selftest --report out/file")
@@ -112,11 +113,7 @@ class Verbs(unittest.TestCase):
         must("train job.json --out adapter")
         for name in ("broker", "house", "guest", "me"):
             must(f"key new {name}.key")
-        told = cls.serve(
-            "broker --open --key broker.key --house house.key.pub --dir broker "
-            "--listen tcp://127.0.0.1:0",
-            "broker",
-        )
+        told = cls.serve(f"{BROKER} --dir broker", "broker")
         key, address = re.search(r"broker (\w+) at (tcp://\S+)", told).groups()
         os.environ.update(GRADMILL_BROKER=address, GRADMILL_BROKER_KEY=key, GRADMILL_KEY="me.key")
         cls.serve("worker --key house.key --dir house --priority normal", "house")

@@ -216,7 +216,11 @@ static enum gm_status foreign_folders_refuse(const struct gm_saver *saver, struc
     struct gm_names names;
     (void)gm_dir_list(saver->folder->out, &names, NULL);
     for (size_t i = 0; status == GM_OK && i < names.count; i++) {
-        if (gm_checkpoint_name_parse(names.names[i]) != 0)
+        const uint32_t step = gm_checkpoint_name_parse(names.names[i]);
+        const bool is_needed =
+            step % recipe->save_every == 0 ||
+            gm_checkpoint_owner(saver->folder->out, names.names[i], job) == GM_CHECKPOINT_FOREIGN;
+        if (step != 0 && is_needed)
             status = gm_checkpoint_check(saver->folder, names.names[i], job, err);
     }
     gm_names_fini(&names);
@@ -225,7 +229,9 @@ static enum gm_status foreign_folders_refuse(const struct gm_saver *saver, struc
 
 enum gm_status gm_saver_begin(struct gm_saver *saver, struct gm_error *err)
 {
-    if (saver->keep != 0)
+    /* A stopped run of another job has a better explanation of its own. */
+    if (saver->keep != 0 && (saver->folder->replaces ||
+                             !gm_pretrained_has(saver->folder->out, "state/checkpoint.cbor")))
         GM_TRY(foreign_folders_refuse(saver, err));
     gm_buf_init(&saver->files, SIZE_MAX);
     GM_TRY(gm_result_files_pack_local(saver->local->composed, &saver->files, err));

@@ -76,9 +76,17 @@ static bool has_unrecorded_result(const char *out)
             (has_log && !gm_pretrained_has(out, "state/run.json")));
 }
 
+static bool has_weights(const char *out)
+{
+    return gm_pretrained_has(out, "model.safetensors") ||
+           gm_pretrained_has(out, gm_adapter_weights_file);
+}
+
 bool gm_result_is_in(const char *out)
 {
     struct gm_provenance record;
+    if (!has_weights(out))
+        return false;
     if (gm_provenance_read(out, &record, NULL) != GM_OK)
         return has_unrecorded_result(out);
     gm_provenance_fini(&record);
@@ -112,11 +120,13 @@ static bool is_of_earlier(const struct earlier *earlier, const char *name)
                : record_lists(&earlier->record, folder->out, name);
 }
 
+/* What remains of a result whose weights were taken away is in nobody's way. */
 static bool may_go(const void *ctx, const char *name)
 {
     const struct earlier *earlier = ctx;
     return is_staged_alike(earlier->folder, name) ||
-           (earlier->folder->replaces && is_of_earlier(earlier, name));
+           ((earlier->folder->replaces || !has_weights(earlier->folder->out)) &&
+            is_of_earlier(earlier, name));
 }
 
 /* A user's Modelfile and model card take the place of ours, so they are in nobody's way. */

@@ -89,7 +89,8 @@ static void spent_state_remove(const char *path)
     struct gm_provenance record;
     struct gm_hash job;
     (void)gm_path_make(checkpoint, gm_path_make(state, path, "state"), "checkpoint.cbor");
-    if (!gm_path_exists(state) || gm_provenance_read(path, &record, NULL) != GM_OK)
+    if (!gm_path_exists(state) || !gm_result_is_in(path) ||
+        gm_provenance_read(path, &record, NULL) != GM_OK)
         return;
     if (!gm_path_exists(checkpoint) ||
         (record.job_hash != NULL && gm_hash_from_hex(&job, record.job_hash) &&

@@ -309,10 +309,10 @@ static enum gm_status folder_open(struct gm_training *train, struct gm_error *er
     struct gm_error why;
     if (gm_args_has(train->args, "--resume") && gm_private_folder_check(dir->path, &why) != GM_OK)
         gm_call_log(train->call, GM_LOG_WARN, "%s", why.text);
-    train->replaces =
-        gm_args_has(train->args, "--overwrite") &&
-        (gm_path_exists(dir->checkpoint) || gm_result_is_in(dir->path) ||
-         gm_pretrained_has(dir->path, "best") || gm_checkpoint_newest_step(dir->path) != 0);
+    train->replaces = gm_args_has(train->args, "--overwrite") &&
+                      (gm_path_exists(dir->checkpoint) || gm_result_is_in(dir->path) ||
+                       gm_finished_run_exists(dir->path) || gm_pretrained_has(dir->path, "best") ||
+                       gm_checkpoint_newest_step(dir->path) != 0);
     GM_TRY(gm_blob_store_open(dir->blobs, 0, &train->store, err));
     gm_blob_store_cancel_on(train->store, train->deadline->interrupted);
     const struct gm_job_source source =
@@ -395,6 +395,7 @@ static enum gm_status train_prepare_and_run(struct gm_training *train, struct gm
     /* The old result is cleared this late, so that a job which cannot start leaves it alone. */
     if (train->replaces)
         GM_TRY(gm_resume_clear(train->call, &train->dir, &train->saver, err));
+    GM_TRY(gm_result_folder_clear(&train->dir.folder, NULL, err)); /* a result without weights */
     GM_TRY(gm_resume_begin(train->call, &train->dir, &train->saver, err));
     if (gm_training_has_rollouts(train))
         GM_TRY(

@@ -44,8 +44,10 @@ def test_a_broker_gives_the_local_hash(market, broker, job):
     assert checks["single_steps"] == 0 and "trusted workers ran all" in checks["text"]
     with pytest.raises(gradmill.Error, match="another recipe"):
         bought.verify(job=run.job_file, set="train.seed=9")
-    assert whole.fetch("bot").result["model"] == str(run.out / "model.safetensors")
-    assert [path.suffix for path in run.out.glob("adapter_*")] == [".old", ".old"]
+    with pytest.raises(gradmill.Error, match="overwrite=True"):
+        whole.fetch("bot")
+    assert whole.fetch("bot", overwrite=True).result["model"] == str(run.out / "model.safetensors")
+    assert not list(run.out.glob("adapter_*"))
     assert bought.id in [status["job"] for status in broker.jobs()]
 
 
