@@ -42,4 +42,8 @@ double gm_length_takeover_after_ms(const struct gm_late_facts *facts);
    it data, since waiting is not paid. */
 bool gm_length_waits_too_long(uint64_t waited_ms, uint64_t worked_ms);
 
+/* A DiLoCo replica may stand still for this much longer than a segment, since it counts only whole.
+   Its round does not wait for it, because a replica that stalls is leased to another key too. */
+enum { GM_LENGTH_REPLICA_BREAK_MS = 600000 };
+
 #endif

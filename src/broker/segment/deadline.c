@@ -57,6 +57,9 @@ void gm_broker_segment_deadline_extend(const struct gm_broker *broker,
                              (double)job->sizes.delivery_bytes / SLOWEST_BYTES_PER_MS);
     if (gm_broker_is_diloco(job) && gm_broker_segment_began_as_training(segment))
         gm_broker_diloco_due_time_renew(broker, job, segment);
+    if (gm_broker_is_diloco(job) && gm_broker_segment_began_as_training(segment) &&
+        lease->state == GM_BROKER_LEASE_LIVE && gm_broker_segment_done(segment) > 0)
+        ms += GM_LENGTH_REPLICA_BREAK_MS;
     lease->length_ms =
         (uint64_t)((int64_t)broker->event->now.mono_ms - lease->granted_mono_ms) + ms;
     gm_broker_mark_set(&lease->mark);
