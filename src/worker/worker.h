@@ -8,7 +8,8 @@
    belongs to the device goes along with the turn, and else they share nothing but the key.
 
    After SUSPEND, LEAVE or YIELD, the device is closed as soon as no lease needs it, and uploads go
-   on from RAM. It is opened again only after RESUME. */
+   on from RAM. It is opened again only after RESUME. A segment that would be lost with the device
+   is parked instead: it waits in RAM for as long as its lease stands. */
 #ifndef GM_WORKER_WORKER_H
 #define GM_WORKER_WORKER_H
 
@@ -247,8 +248,9 @@ struct gm_worker_actions {
     struct gm_worker_segment_actions segment;
     bool from_ram; /* of upload: copy the result off the device first, however large it is */
     /* Close the device once its stopped work has ended. With `saves_state`, first copy the
-       segment's state to RAM, where a later `upload` finds it. */
-    bool close, saves_state;
+       segment's state to RAM, where a later `upload` finds it. With `parks`, also keep all that
+       further steps and evidence need. */
+    bool close, saves_state, parks;
     bool reopen;                       /* open the device again */
     bool lost;                         /* of reopen: first give up what is left of it */
     const struct gm_worker_turn *pass; /* the device is free: this is for the one who is WAITING, or
@@ -277,6 +279,8 @@ bool gm_worker_takes_turn(const struct gm_worker *worker, const struct gm_worker
 bool gm_worker_yields_after_audit(const struct gm_worker *worker);
 /* Whether it would close the device for YIELD, but waits for a reply that may bring an audit. */
 bool gm_worker_yields_after_broker(const struct gm_worker *worker);
+/* Returns whether a segment waits in RAM for RESUME. */
+bool gm_worker_is_parked(const struct gm_worker *worker);
 /* Returns why the last attempt to open the device has failed, or "" if the device is there. */
 const char *gm_worker_unopened(const struct gm_worker *worker);
 /* Returns how the policy's program fails, if it cannot start or keeps failing, or else "". */

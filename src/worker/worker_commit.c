@@ -54,7 +54,7 @@ void gm_worker_commit_advance(struct gm_worker *worker, bool urgent,
     struct gm_worker_segment *segment = &worker->segment;
     struct gm_msg_commit *commit = &worker->ask.commit;
     struct gm_error err;
-    if (!commit_is_due(worker, urgent))
+    if (!commit_is_due(worker, urgent) || gm_worker_withholds_steps(worker))
         return;
     worker->ask = (struct gm_message){.type = GM_MESSAGE_COMMIT};
     memcpy(commit->lease, worker->lease.lease, GM_ID_BYTES);
@@ -257,7 +257,9 @@ void gm_worker_commit_heard(struct gm_worker *worker, const struct gm_worker_eve
         gm_worker_lease_release(worker, GM_RELEASE_FAILURE, GM_WORKER_ASKING, err.text, event, out);
     } else {
         worker->failures = 0;
-        if (worker->segment.stored == stored && worker->ask.commit.steps.size_bytes > 0)
+        if (worker->segment.stored > stored)
+            worker->segment.renewed_ms = worker->now_ms;
+        else if (worker->ask.commit.steps.size_bytes > 0)
             /* The broker stored none of the steps, so wait before resending them. */
             worker->segment.commit_retry_ms = worker->now_ms + RETRY_MS;
     }

@@ -5,6 +5,8 @@
 
 #include "base/mem.h"
 #include "base/plain_text.h"
+#include "rules/audit.h"
+#include "rules/length.h"
 #include "worker/worker_state.h"
 
 enum {
@@ -17,6 +19,11 @@ enum {
     /* The owner must get the device back within a minute, and stopping and closing it takes the
        remaining seconds. */
     YIELD_MS_MAX = 55000,
+    /* The broker waits two minutes for a commit, or the time of eight steps. A parked segment ends
+       a little sooner, since a missed deadline counts against the worker. */
+    PARKED_MS = 110000,
+    PARKED_STEPS = 7,
+    AUDITS_RISKED_PERCENT = 10,
 };
 
 /* ---- closing ---- */
@@ -32,13 +39,15 @@ void gm_worker_word_note(struct gm_worker *worker, const struct gm_worker_event 
         worker->yield_ms = worker->now_ms;
     worker->yields = yields;
     worker->gives_back = gives_back;
+    worker->is_wanted = yields || event->kind == GM_WORKER_LEAVE;
 }
 
 /* Returns whether the current lease still needs the device. A shard can be audited after its result
    is attested, whereas a segment's audits come before that. */
 static bool needs_device(const struct gm_worker *worker)
 {
-    if (!worker->has_turn || worker->turn.device != GM_WORKER_OPEN || !gm_worker_lease_held(worker))
+    if (!worker->has_turn || worker->turn.device == GM_WORKER_CLOSED ||
+        !gm_worker_lease_held(worker))
         return false;
     const enum gm_worker_phase phase = gm_worker_phase_due(worker);
     if (!worker->segment.active || phase == GM_WORKER_UPLOADING)
@@ -66,13 +75,73 @@ bool gm_worker_yields_after_broker(const struct gm_worker *worker)
                            : gm_worker_phase_due(worker) != GM_WORKER_UPLOADING;
 }
 
-/* Abandons the lease once the owner has waited too long for the device. A segment that has only its
-   state left to copy is spared and keeps its pay, since it is about to free the device. */
+static bool yield_is_overdue(const struct gm_worker *worker)
+{
+    return worker->yields && worker->now_ms - worker->yield_ms >= YIELD_MS_MAX;
+}
+
+static bool segment_runs(const struct gm_worker *worker)
+{
+    return worker->phase == GM_WORKER_RUNNING && gm_worker_segment_has_steps(worker);
+}
+
+/* Returns whether the segment is to wait in RAM if its device is closed now. */
+static bool segment_parks(const struct gm_worker *worker)
+{
+    return segment_runs(worker) && worker->segment.device == GM_DOES_NOTHING &&
+           (gm_worker_segment_is_computed(worker) ? gm_worker_replica_waits(worker)
+                                                  : yield_is_overdue(worker));
+}
+
+bool gm_worker_is_parked(const struct gm_worker *worker)
+{
+    return segment_runs(worker) && worker->suspended && worker->turn.device == GM_WORKER_CLOSED;
+}
+
+/* An audit needs the device, and one that stays unanswered costs the key its standing. Audits are
+   likely only early in a segment, when there are few steps to lose. */
+bool gm_worker_withholds_steps(const struct gm_worker *worker)
+{
+    const struct gm_worker_segment *segment = &worker->segment;
+    double audits = 0;
+    if (!gm_worker_is_parked(worker) || segment->terms.audit_ppm == 0)
+        return false;
+    for (uint32_t step = segment->stored; step < segment->head.count; step++)
+        audits += gm_audit_chance(step, segment->terms.audit_ppm);
+    return 100 * audits > AUDITS_RISKED_PERCENT;
+}
+
+/* Ends a parked segment before the broker does. Evidence that is due has a longer deadline, and
+   leaving it unanswered would cost as much as missing that. */
+static void parking_limit(struct gm_worker *worker, const struct gm_worker_event *event,
+                          struct gm_worker_actions *out)
+{
+    struct gm_worker_segment *segment = &worker->segment;
+    const uint64_t step_ms = segment->busy_ns / 1000000 / segment->head.count;
+    if (worker->beat_missed || segment->evidence.delivered < segment->evidence.count)
+        segment->renewed_ms = worker->now_ms;
+    const uint64_t patience_ms = gm_u64_max(PARKED_MS, PARKED_STEPS * step_ms) +
+                                 (gm_worker_in_replica(worker) ? GM_LENGTH_REPLICA_BREAK_MS : 0);
+    if (!worker->draining && worker->now_ms - segment->renewed_ms < patience_ms)
+        return;
+    segment->ending = true;
+    if (gm_worker_withholds_steps(worker) || segment->evidence.made < segment->evidence.count)
+        gm_worker_lease_release(worker, GM_RELEASE_SUSPEND, GM_WORKER_ASKING,
+                                "the lease goes back unpaid, because its audits would need the "
+                                "device, which its owner still uses",
+                                event, out);
+}
+
+/* Abandons the lease once the owner has waited too long for the device. A segment that can be
+   parked, or has only its state left to copy, is spared, since it is about to free the device. */
 void gm_worker_yield_limit(struct gm_worker *worker, const struct gm_worker_event *event,
                            struct gm_worker_actions *out)
 {
-    if (!worker->yields || worker->now_ms - worker->yield_ms < YIELD_MS_MAX ||
-        event->kind != GM_WORKER_TICK || out->answer || out->upload)
+    if (event->kind != GM_WORKER_TICK || out->answer || out->upload)
+        return;
+    if (gm_worker_is_parked(worker))
+        parking_limit(worker, event, out);
+    if (!yield_is_overdue(worker) || segment_parks(worker))
         return;
     if (gm_worker_yields_after_broker(worker))
         gm_worker_lease_release(worker, GM_RELEASE_SUSPEND, GM_WORKER_ASKING,
@@ -90,8 +159,9 @@ void gm_worker_device_give_back(struct gm_worker *worker, struct gm_worker_actio
 {
     struct gm_worker_segment *segment = &worker->segment;
     if (!worker->gives_back || !(worker->has_turn || out->pass != NULL) ||
-        worker->turn.device == GM_WORKER_CLOSED || needs_device(worker))
+        worker->turn.device == GM_WORKER_CLOSED || (needs_device(worker) && !segment_parks(worker)))
         return;
+    out->parks = segment_parks(worker);
     worker->turn.device = GM_WORKER_CLOSED;
     memset(worker->turn.continues, 0, GM_ID_BYTES);
     out->close = true;
@@ -99,11 +169,14 @@ void gm_worker_device_give_back(struct gm_worker *worker, struct gm_worker_actio
         return;
     /* A twin (a second worker running the same steps) learns only from its receipt whether the
        broker wants its state, so the state is saved in case. */
-    out->saves_state = worker->phase != GM_WORKER_RUNNING && gm_worker_segment_has_steps(worker) &&
-                       (segment->uploads || segment->run.count == 0);
-    /* The segment cannot continue, even if the owner frees the device again. */
-    segment->ending = true;
+    out->saves_state =
+        out->parks || (worker->phase != GM_WORKER_RUNNING && gm_worker_segment_has_steps(worker) &&
+                       (segment->uploads || segment->run.count == 0));
+    /* Only a replica goes on when the owner frees the device again, since it counts only whole. */
+    segment->ending = !gm_worker_replica_waits(worker);
     segment->more = false;
+    if (out->parks && out->text == NULL)
+        gm_worker_mention(worker, out, "the steps so far wait in RAM while their lease stands");
 }
 
 /* ---- opening ---- */

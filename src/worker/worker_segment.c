@@ -49,7 +49,7 @@ enum gm_status gm_worker_segment_take(struct gm_worker *worker, struct gm_error 
     segment->head.state = gm_state_root(terms->state, terms->state_count);
     segment->stored_head = segment->head;
     segment->more = terms->purpose == GM_SEGMENT_DISPUTE;
-    segment->heard_ms = worker->now_ms;
+    segment->heard_ms = segment->renewed_ms = worker->now_ms;
     memcpy(segment->nonce, worker->lease.audit.bytes, sizeof segment->nonce);
     gm_buf_init(&segment->commits, GM_WIRE_BYTES_MAX);
     gm_buf_init(&segment->evidence.queries, SIZE_MAX);
@@ -88,12 +88,26 @@ struct gm_worker_running gm_worker_running(const struct gm_worker *worker)
     return running;
 }
 
+/* Returns whether the segment is a replica, or the replay of one, that still lacks steps. */
+static bool is_unfinished_replica(const struct gm_worker_segment *segment)
+{
+    return segment->run.task.kind == GM_TASK_GRADIENT &&
+           segment->terms.purpose != GM_SEGMENT_DISPUTE && !segment->finished &&
+           !segment->diverged && segment->head.count < segment->terms.count;
+}
+
 bool gm_worker_in_replica(const struct gm_worker *worker)
 {
+    return is_unfinished_replica(&worker->segment) &&
+           worker->segment.terms.purpose == GM_SEGMENT_TRAIN;
+}
+
+bool gm_worker_replica_waits(const struct gm_worker *worker)
+{
     const struct gm_worker_segment *segment = &worker->segment;
-    return segment->run.task.kind == GM_TASK_GRADIENT &&
-           segment->terms.purpose == GM_SEGMENT_TRAIN && !segment->finished && !segment->diverged &&
-           segment->head.count < segment->terms.count;
+    return is_unfinished_replica(segment) && segment->head.count > 0 && !segment->ending &&
+           !worker->draining &&
+           (worker->gives_back ? worker->is_wanted : gm_worker_is_parked(worker));
 }
 
 const char *gm_worker_suspension_text(const struct gm_worker *worker)
@@ -188,7 +202,7 @@ bool gm_worker_segment_survives(struct gm_worker *worker, const struct gm_worker
     if (gm_retry_is_passing(event->status))
         segment->retry_ms = worker->now_ms + RETRY_MS;
     else if (segment->device == GM_DOES_STEP && segment->head.count > 0)
-        segment->ending = true;
+        segment->ending |= event->status != GM_CANCELLED || !is_unfinished_replica(segment);
     else
         return false;
     if (event->status != GM_CANCELLED)
@@ -261,14 +275,15 @@ static bool step_fits(const struct gm_worker *worker, const struct gm_worker_eve
 static bool is_ending(const struct gm_worker *worker)
 {
     return worker->segment.ending || worker->draining ||
-           (worker->suspended && !(worker->keeps && gm_worker_in_replica(worker)));
+           (worker->suspended && !(worker->keeps && is_unfinished_replica(&worker->segment)));
 }
 
 static void next_device_task_start(struct gm_worker *worker, const struct gm_worker_event *event,
                                    struct gm_worker_actions *out)
 {
     struct gm_worker_segment *segment = &worker->segment;
-    if (segment->device != GM_DOES_NOTHING || worker->now_ms < segment->retry_ms)
+    if (segment->device != GM_DOES_NOTHING || worker->now_ms < segment->retry_ms ||
+        gm_worker_is_parked(worker))
         return;
     if (segment->evidence.made < segment->evidence.count) {
         if (!evidence_fits(worker, event))
@@ -281,6 +296,11 @@ static void next_device_task_start(struct gm_worker *worker, const struct gm_wor
         out->segment.step = true;
         out->segment.input = segment->input;
     }
+    /* The device stays OPENING, so that its offer is read again before the next lease. */
+    out->segment.reopens =
+        segment->device != GM_DOES_NOTHING && worker->turn.device == GM_WORKER_CLOSED;
+    if (out->segment.reopens)
+        worker->turn.device = GM_WORKER_OPENING;
 }
 
 struct gm_worker_done gm_worker_segment_done(const struct gm_worker *worker, uint64_t now_ns)
@@ -401,7 +421,7 @@ static void running_segment_advance(struct gm_worker *worker, const struct gm_wo
     if (segment->head.count == segment->terms.count)
         segment->ending = true;
     next_device_task_start(worker, event, out);
-    if (gm_worker_segment_is_computed(worker)) {
+    if (gm_worker_segment_is_computed(worker) && !gm_worker_replica_waits(worker)) {
         if (gm_worker_in_replica(worker) && segment->head.count > 0)
             replica_lease_release(worker, event, out);
         else

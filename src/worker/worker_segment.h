@@ -55,6 +55,8 @@ struct gm_worker_segment_actions {
     bool abandon; /* Interrupt the running step, which ends with STEP_DONE or TASK_FAILED. */
     const struct gm_query *query; /* Compute and keep the evidence for this query, unless NULL. */
 
+    bool reopens; /* The segment is parked, so the device is opened before `step` or `query`. */
+
     const struct gm_message *tell; /* Send this EVIDENCE message, unless NULL. */
     bool upload;                   /* Upload the evidence for the query `upload_query`. */
     uint32_t upload_query;

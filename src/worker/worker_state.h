@@ -65,7 +65,8 @@ struct gm_worker_segment {
     uint64_t commit_ms;                  /* when the last one was sent */
     uint64_t commit_retry_ms;            /* none is sent before then */
     uint64_t heard_ms;                   /* when the broker last answered a question */
-    bool more;                           /* as COMMITTED says it */
+    uint64_t renewed_ms; /* The broker has last stored a step, or was last away, at this time. */
+    bool more;           /* as COMMITTED says it */
 
     struct gm_worker_evidence evidence;
     bool state_sent;
@@ -81,6 +82,7 @@ struct gm_worker {
     bool keeps;      /* while it is suspended: the lease that is held may be finished */
     bool gives_back; /* The owner's word is SUSPEND, LEAVE or YIELD, so the device is closed. */
     bool yields;     /* The word has been YIELD since `yield_ms`. */
+    bool is_wanted; /* The word is LEAVE or YIELD, so the owner uses the device, perhaps briefly. */
     uint64_t yield_ms;
     bool has_turn;
     struct gm_worker_turn turn; /* as it was when it went, if it did */
@@ -196,7 +198,10 @@ void gm_worker_device_await(struct gm_worker *worker, const char *why,
                             const struct gm_worker_event *event);
 /* Notes the owner's word if the event is one, also after the worker has ended. */
 void gm_worker_word_note(struct gm_worker *worker, const struct gm_worker_event *event);
-/* After every event: gives the lease back if YIELD has waited for it long enough. */
+/* Returns whether a parked segment keeps its new steps to itself until it has its device again. */
+bool gm_worker_withholds_steps(const struct gm_worker *worker);
+/* After every event: gives the lease back if YIELD has waited for it long enough, or if it has been
+   parked for too long. */
 void gm_worker_yield_limit(struct gm_worker *worker, const struct gm_worker_event *event,
                            struct gm_worker_actions *out);
 /* After every event: closes the device if the owner wants it and no lease needs it. */
@@ -239,6 +244,8 @@ bool gm_worker_segment_lacks_feed(const struct gm_worker_segment *segment);
 bool gm_worker_segment_answers(const struct gm_worker_segment *segment);
 /* Whether a RUNNING segment has nothing left to compute, for steps or for audits. */
 bool gm_worker_segment_is_computed(const struct gm_worker *worker);
+/* Whether a suspended worker keeps an unfinished replica, or its replay, to go on with it later. */
+bool gm_worker_replica_waits(const struct gm_worker *worker);
 /* Whether the lease has steps that would be lost with it. */
 bool gm_worker_segment_has_steps(const struct gm_worker *worker);
 /* Whether a worker that drains still waits for a broker that is away. */

@@ -113,7 +113,7 @@ Test(yield, a_broker_that_is_away_is_not_called_an_audit)
     cr_assert_not(gm_worker_yields_after_audit(run.stage.worker));
     wait_ms(&run, 9000);
     cr_assert(run.stage.did.close);
-    cr_assert_not_null(strstr(run.stage.did.text, "waiting for the broker"));
+    cr_assert_not_null(strstr(run.stage.did.text, "wait in RAM"));
     run_close(&run);
 }
 
@@ -192,32 +192,123 @@ Test(yield, an_audit_keeps_the_device_for_less_than_a_minute_but_for_a_pause_wit
     }
 }
 
-Test(yield, a_replica_sends_its_evidence_without_the_device_and_never_goes_on)
+/* ---- parking ---- */
+
+static void audits_answer(struct run *run)
+{
+    while (run->proving || run->telling || run->uploading || run->commit_number != 0) {
+        if (run->proving)
+            evidence_made(run);
+        else if (run->commit_number != 0)
+            commit_accept(run);
+        else
+            evidence_transfer_complete(run);
+    }
+}
+
+/* Sets up a worker whose owner has come back during the second step of a replica. */
+static void replica_park(struct run *run, enum gm_segment_purpose purpose,
+                         enum gm_worker_event_kind word)
+{
+    run_lease(run, purpose, FIRST_STEP / 2, SOME_PPM, PLENTY);
+    run->recipe.diloco = (struct gm_diloco){
+        .replicas = 4, .inner_steps = FIRST_STEP / 2, .step_count = 100, .inner = true};
+    const struct gm_worker_opened opened = {&run->recipe, run->cost};
+    segment_event_send(
+        run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
+    step_done(run, 10);
+    event_send(run, word);
+    device_fails(run, GM_CANCELLED);
+    commit_accept(run);
+    cr_assert(run->proving && !run->stage.did.close, "the audit comes first");
+    evidence_made(run);
+    cr_assert(run->stage.did.close && run->stage.did.parks && run->telling);
+    audits_answer(run);
+}
+
+Test(yield, a_replica_and_its_replay_go_on_when_the_owner_has_left_again)
+{
+    for (int i = 0; i < 4; i++) {
+        struct run run;
+        replica_park(&run, i < 2 ? GM_SEGMENT_TRAIN : GM_SEGMENT_REPLAY,
+                     i % 2 ? GM_WORKER_YIELD : GM_WORKER_LEAVE);
+        wait_ms(&run, (i < 2 ? 11 : 1) * MINUTE_MS + 30000);
+        audits_answer(&run);
+        event_send(&run, GM_WORKER_LAST);
+        cr_assert(!run.stepping && gm_worker_is_parked(run.stage.worker));
+        event_send(&run, GM_WORKER_RESUME);
+        cr_assert(run.stepping && run.stage.did.segment.reopens);
+        step_done(&run, 10);
+        cr_assert(run.stepping && !run.stage.did.segment.reopens);
+        cr_assert_eq(gm_worker_returned_count(run.stage.worker), 0);
+        run_close(&run);
+    }
+}
+
+Test(yield, a_parked_replica_goes_back_before_its_deadline_or_when_the_worker_ends)
+{
+    for (int drains = 0; drains < 2; drains++) {
+        struct run run;
+        replica_park(&run, GM_SEGMENT_TRAIN, GM_WORKER_YIELD);
+        if (drains)
+            event_send(&run, GM_WORKER_DRAIN);
+        else
+            wait_ms(&run, 12 * MINUTE_MS - 5000);
+        asks(&run.stage, GM_MESSAGE_RELEASE);
+        cr_assert_not(run.stage.did.segment.active, "its memory is freed");
+        run_close(&run);
+    }
+}
+
+Test(yield, a_parked_replica_that_the_broker_ends_is_attested_without_the_device)
 {
     struct run run;
-    run_lease(&run, GM_SEGMENT_TRAIN, FIRST_STEP / 2, SOME_PPM, PLENTY);
-    run.recipe.diloco = (struct gm_diloco){
-        .replicas = 4, .inner_steps = FIRST_STEP / 2, .step_count = 100, .inner = true};
-    const struct gm_worker_opened opened = {&run.recipe, run.cost};
-    segment_event_send(
-        &run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
+    replica_park(&run, GM_SEGMENT_TRAIN, GM_WORKER_LEAVE);
+    wait_ms(&run, 5 * MINUTE_MS);
+    struct gm_message message = commit_reply_make(&run);
+    message.committed.finish = 1;
+    commit_answer(&run, message);
+    asks(&run.stage, GM_MESSAGE_ATTEST);
+    run_close(&run);
+}
+
+/* Lets the owner start a game while the broker does not answer, until the device is closed. */
+static void segment_park(struct run *run)
+{
+    worker_yield_to_game(run);
+    wait_ms(run, MINUTE_MS - 1000);
+    cr_assert(run->stage.did.close && run->stage.did.parks && !run->stage.did.stop);
+    segment_event_send(run, (struct gm_worker_event){.kind = GM_WORKER_HEARTBEAT_REPLY});
+    wait_ms(run, 10 * MINUTE_MS);
+    cr_assert(gm_worker_is_parked(run->stage.worker));
+}
+
+Test(yield, steps_that_an_absent_broker_could_not_take_are_delivered_without_the_device)
+{
+    struct run run;
+    run_open(&run, GM_SEGMENT_REPLAY, 50, 0, PLENTY);
     step_done(&run, 10);
+    step_done(&run, 10);
+    segment_park(&run);
+    cr_assert_eq(attestation_await(&run).work.record_count, 2);
+    receipted(&run.stage);
+    cr_assert(run.stage.did.upload && !run.stage.did.reopen && !run.stage.did.segment.reopens);
+    run_close(&run);
+}
+
+Test(yield, the_audit_of_a_parked_segment_waits_for_the_device_and_no_likely_one_is_risked)
+{
+    struct run run;
+    run_open(&run, GM_SEGMENT_TRAIN, 50, SOME_PPM, PLENTY);
+    step_done(&run, 10);
+    step_done(&run, 10);
+    segment_park(&run);
     commit_accept(&run);
-    step_done(&run, 10);
-    event_send(&run, GM_WORKER_YIELD);
-    while (run.proving || run.commit_number != 0) {
-        cr_assert_not(run.stage.did.close);
-        if (run.proving)
-            evidence_made(&run);
-        else
-            commit_accept(&run);
-    }
-    cr_assert(run.stage.did.close && !run.stage.did.saves_state && run.telling);
+    wait_ms(&run, 5 * MINUTE_MS);
+    cr_assert(run.query_count == 1 && !run.proving && run.commit_number == 0);
     event_send(&run, GM_WORKER_RESUME);
-    while (run.telling || run.uploading)
-        evidence_transfer_complete(&run);
-    cr_assert(!run.stepping && run.delivered == run.query_count);
-    asks(&run.stage, GM_MESSAGE_RELEASE);
+    cr_assert(run.proving && run.stage.did.segment.reopens);
+    cr_assert_eq(attestation_await(&run).work.record_count, 2);
     run_close(&run);
 }
 

@@ -220,8 +220,7 @@ static enum gm_status engine_init(struct gm_engine *engine, struct gm_state_copy
     engine->head = (struct gm_segment_head){.chain = gm_segment_chain_begin(config->segment),
                                             .state = gm_state_root(engine->state, count)};
     attestation_begin(&engine->next, config);
-    engine->decoder.shape = config->memory->decoding;
-    gm_engine_executor_prepare(config->executor, config->memory, config->segment);
+    gm_engine_attach(engine, config->executor, config->group);
     if (gm_diloco_is_inner(recipe))
         return gm_engine_round_begin(engine, err);
     if (start != NULL && gm_state_copy_count(start) == count &&
@@ -248,14 +247,39 @@ enum gm_status gm_engine_new(const struct gm_engine_config *config, struct gm_st
     return GM_OK;
 }
 
-void gm_engine_free(struct gm_engine *engine)
+static void executor_leave(struct gm_engine *engine)
 {
-    if (engine == NULL)
+    if (engine->config.executor == NULL)
         return;
     if (engine->on_device)
         gm_engine_state_unpin(engine, engine->state, engine->count);
     gm_decode_device_clear(&engine->decoder);
     gm_engine_executor_restore(engine->config.executor);
+    engine->on_device = false;
+    engine->config.executor = NULL;
+}
+
+enum gm_status gm_engine_detach(struct gm_engine *engine, struct gm_error *err)
+{
+    GM_TRY(host_copy_ensure(engine, err));
+    executor_leave(engine);
+    return GM_OK;
+}
+
+void gm_engine_attach(struct gm_engine *engine, struct gm_executor *executor,
+                      struct gm_data_parallel *group)
+{
+    engine->config.executor = executor;
+    engine->config.group = group;
+    engine->decoder = (struct gm_decode_device){.shape = engine->config.memory->decoding};
+    gm_engine_executor_prepare(executor, engine->config.memory, engine->config.segment);
+}
+
+void gm_engine_free(struct gm_engine *engine)
+{
+    if (engine == NULL)
+        return;
+    executor_leave(engine);
     gm_state_copy_free(engine->copy);
     gm_state_copy_free(engine->newest);
     gm_state_copy_free(engine->weights);

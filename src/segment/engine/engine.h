@@ -60,6 +60,12 @@ enum gm_status gm_engine_new(const struct gm_engine_config *config, struct gm_st
                              struct gm_engine **out, struct gm_error *err) GM_MUST_USE;
 void gm_engine_free(struct gm_engine *engine); /* NULL is allowed */
 
+/* Moves the state to host memory and lets go of the executor and the group, so that the device can
+   be closed. Steps and evidence need gm_engine_attach first. */
+enum gm_status gm_engine_detach(struct gm_engine *engine, struct gm_error *err) GM_MUST_USE;
+void gm_engine_attach(struct gm_engine *engine, struct gm_executor *executor,
+                      struct gm_data_parallel *group);
+
 /* Returns the count, the hash chain and the state root of the steps run so far. */
 const struct gm_segment_head *gm_engine_segment_head(const struct gm_engine *engine);
 /* These give the tensor roots that the current state root is made from. They are valid until the

@@ -43,7 +43,7 @@ struct gm_lane_job {
     struct gm_policy_deal deal;
     /* The device is closed after the job. Every job says so, because it may replace a REST. */
     bool closes;
-    bool saves_state, from_ram, lost;         /* These are as in the worker's actions. */
+    bool saves_state, parks, from_ram, lost;  /* These are as in the worker's actions. */
     struct gm_worker_outputs late;            /* UPLOAD: outputs that nobody waits for */
     struct gm_worker_segment_actions segment; /* without what it points to */
 };

@@ -41,7 +41,8 @@ void gm_runner_halt_note(struct gm_runner *runner, uint32_t slot,
 static enum gm_activity activity_of(const struct gm_slot *slot, const char **why)
 {
     const struct gm_worker *worker = gm_slot_worker(slot);
-    const bool works = gm_worker_lease_held(worker) || gm_slot_device_user(slot) != slot->number;
+    const bool works = (gm_worker_lease_held(worker) && !gm_worker_is_parked(worker)) ||
+                       gm_slot_device_user(slot) != slot->number;
     *why = slot->order.why;
     if (slot->order.why[0] != '\0' && !slot->order.failed &&
         (slot->order.still || !works || slot->told == GM_WORKER_YIELD))

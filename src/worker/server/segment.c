@@ -135,6 +135,7 @@ void gm_slot_segment_close(struct gm_slot_segment *segment)
     gm_buf_fini(&segment->encoding);
     gm_buf_fini(&segment->results);
     segment->engine = NULL;
+    segment->is_parked = false;
     segment->held = NULL;
     segment->freed = 0;
 }
@@ -154,6 +155,11 @@ static void loaded_job_free(struct gm_slot *slot)
 void gm_slot_segment_drop(struct gm_slot *slot)
 {
     struct gm_slot_segment *segment = &slot->segment;
+    if (segment->is_parked) {
+        gm_slot_group_drop(slot);
+        (void)gm_kept_weights_trim(&segment->weights, &segment->name, 0);
+        return;
+    }
     gm_slot_segment_close(segment);
     loaded_job_free(slot);
     gm_state_copy_free(segment->last);

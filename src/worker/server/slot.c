@@ -255,6 +255,7 @@ static void actions_carry_out(struct gm_hand *hand, const struct gm_worker_actio
         slot->runner->vain_moves = 0;
     if (actions->stop)
         gm_hand_stop(hand);
+    slot->rests = slot->rests && !actions->reopen && !actions->segment.reopens;
     if (actions->segment.active)
         segment_carry_out(hand, actions);
     else if (hand->in_segment)
@@ -264,10 +265,11 @@ static void actions_carry_out(struct gm_hand *hand, const struct gm_worker_actio
         heartbeat_give(hand, actions);
     if (actions->run)
         hand->copied = false;
-    slot->rests = actions->close || (slot->rests && !actions->reopen);
+    slot->rests = slot->rests || actions->close;
     if (actions->close)
-        device_give(
-            hand, (struct gm_lane_job){.kind = GM_LANE_REST, .saves_state = actions->saves_state});
+        device_give(hand, (struct gm_lane_job){.kind = GM_LANE_REST,
+                                               .saves_state = actions->saves_state,
+                                               .parks = actions->parks});
     if (actions->run || actions->answer || actions->upload || actions->reopen)
         work_give(hand, actions);
     if (actions->ask != NULL)
@@ -423,6 +425,7 @@ void gm_slot_fini(struct gm_slot *slot)
             gm_evidence_drop(&slot->hands[i].evidence, UINT32_MAX);
         gm_worker_free(slot->hands[i].worker);
     }
+    gm_slot_segment_close(&slot->segment);
     gm_slot_executor_drop(slot);
     for (int i = 0; i < GM_SLOT_PROGRAMS; i++)
         gm_program_free(slot->admitted[i].program);

@@ -79,6 +79,7 @@ struct gm_slot_segment {
     struct gm_buf encoding;
     struct gm_segment terms;
     struct gm_engine *engine;   /* NULL: no segment is open */
+    bool is_parked;             /* The engine is detached, and outlives the device. */
     struct gm_held_step **held; /* one for each of its steps; NULL where none is held */
     uint32_t freed;             /* none is held before this one */
     struct gm_buf results;

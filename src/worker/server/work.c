@@ -75,6 +75,13 @@ static enum gm_status device_choose(struct gm_slot *slot, bool by_processor, str
     return gm_slot_executor_make(slot, err);
 }
 
+static void device_watch(struct gm_slot *slot)
+{
+    gm_slot_device(slot)->stop = slot->transfer.stop;
+    /* A CPU does not hang, but its owner's programs may slow it down without bound. */
+    gm_slot_device(slot)->pulse = gm_slot_device(slot)->kernel_at != NULL ? &slot->pulse : NULL;
+}
+
 /* What tasks and segments begin with. */
 static enum gm_status lease_begin(struct gm_slot *slot, const struct gm_lane_job *job,
                                   struct gm_error *err)
@@ -90,9 +97,7 @@ static enum gm_status lease_begin(struct gm_slot *slot, const struct gm_lane_job
         slot->hand->declined = false;
     }
     GM_TRY(device_choose(slot, job->by_processor, err));
-    gm_slot_device(slot)->stop = slot->transfer.stop;
-    /* A CPU does not hang, but its owner's programs may slow it down without bound. */
-    gm_slot_device(slot)->pulse = gm_slot_device(slot)->kernel_at != NULL ? &slot->pulse : NULL;
+    device_watch(slot);
     slot->base = job->base;
     if (job->segment.active && slot->result.output_count > 0) {
         gm_task_result_drop(slot->executor, &slot->segment.outer);
@@ -260,16 +265,21 @@ static void device_close(struct gm_slot *slot)
     atomic_store(&slot->closed, slot->device.device == NULL);
 }
 
-/* The owner gets the device back, and all RAM that no upload needs. */
-static void device_give_back(struct gm_slot *slot, bool saves_state)
+/* The owner gets the device back, and all RAM that no upload or parked segment needs. */
+static void device_give_back(struct gm_slot *slot, const struct gm_lane_job *job)
 {
     const struct gm_runner_config *config = &slot->runner->config;
     const bool was_open = slot->device.device != NULL;
     struct gm_state_copy *state = NULL;
+    struct gm_engine *engine = slot->segment.engine;
     struct gm_error err;
-    if (saves_state && slot->segment.engine != NULL &&
-        gm_engine_state_copy(slot->segment.engine, &state, &err) != GM_OK)
+    enum gm_status status = GM_OK;
+    if (job->saves_state && engine != NULL)
+        status = job->parks ? gm_engine_detach(engine, &err)
+                            : gm_engine_state_copy(engine, &state, &err);
+    if (status != GM_OK)
         gm_log(config->log, GM_LOG_WARN, "the segment's state is lost: %s", err.text);
+    slot->segment.is_parked = job->parks && engine != NULL && status == GM_OK;
     device_close(slot);
     slot->segment.last = state;
     if (was_open && slot->device.device == NULL)
@@ -281,7 +291,7 @@ static void device_give_back(struct gm_slot *slot, bool saves_state)
     gm_heap_trim();
 }
 
-static enum gm_status device_reopen(struct gm_slot *slot, struct gm_error *err)
+static enum gm_status device_open(struct gm_slot *slot, struct gm_error *err)
 {
     const struct gm_runner_config *config = &slot->runner->config;
     gm_slot_executor_drop(slot);
@@ -293,6 +303,34 @@ static enum gm_status device_reopen(struct gm_slot *slot, struct gm_error *err)
                             "the device is there again, offered for nothing: %s",
                             slot->device.device->reason);
     return gm_slot_executor_make(slot, err);
+}
+
+static enum gm_status device_reopen(struct gm_slot *slot, struct gm_error *err)
+{
+    const enum gm_status status = device_open(slot, err);
+    if (status != GM_OK) {
+        device_close(slot);
+        return status;
+    }
+    atomic_store(&slot->closed, false);
+    atomic_store(&slot->flops_per_s, slot->device.flops_per_s);
+    return GM_OK;
+}
+
+/* Gives a parked segment its device again. */
+static enum gm_status segment_unpark(struct gm_slot *slot, struct gm_error *err)
+{
+    if (slot->segment.engine == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "the segment's state was lost with the device");
+    if (!slot->segment.is_parked)
+        return GM_OK;
+    GM_TRY(device_reopen(slot, err));
+    GM_TRY(gm_slot_group_open(slot, err));
+    device_watch(slot);
+    gm_lie_set(slot->executor, slot->lie);
+    gm_engine_attach(slot->segment.engine, slot->executor, slot->group.all);
+    slot->segment.is_parked = false;
+    return GM_OK;
 }
 
 /* ---- jobs: each fills in the notice of its success ---- */
@@ -337,15 +375,10 @@ static enum gm_status reopen_do(struct gm_slot *slot, const struct gm_lane_job *
                                 struct gm_notice *notice, struct gm_error *err)
 {
     notice->event.kind = GM_WORKER_DEVICE_MISSING;
+    gm_slot_segment_close(&slot->segment);
     if (job->lost || slot->device.device == NULL) {
-        const enum gm_status status = device_reopen(slot, err);
-        if (status != GM_OK) {
-            device_close(slot);
-            return status;
-        }
+        GM_TRY(device_reopen(slot, err));
         const char *reason = slot->device.device->reason;
-        atomic_store(&slot->closed, false);
-        atomic_store(&slot->flops_per_s, slot->device.flops_per_s);
         (void)snprintf(notice->text, sizeof notice->text, "the device is %s%s%s",
                        job->lost ? "there again" : "open", reason[0] != '\0' ? "; not for " : "",
                        reason);
@@ -367,8 +400,10 @@ static enum gm_status job_do(struct gm_slot *slot, const struct gm_lane_job *job
     case GM_LANE_UPLOAD:
         return upload_do(slot, job, notice, err);
     case GM_LANE_STEP:
+        GM_TRY(segment_unpark(slot, err));
         return gm_slot_segment_step(slot, job, notice, err);
     case GM_LANE_EVIDENCE:
+        GM_TRY(segment_unpark(slot, err));
         return gm_slot_segment_evidence(slot, job, notice, err);
     case GM_LANE_REOPEN:
     case GM_LANE_ASK:
@@ -426,6 +461,6 @@ void gm_slot_work(void *ctx, struct gm_lane_job *job)
         gm_slot_group_drop(slot);
     job_take(slot, job);
     if (job->closes)
-        device_give_back(slot, job->saves_state);
+        device_give_back(slot, job);
     (void)pthread_mutex_unlock(&slot->group.lock);
 }
