@@ -271,6 +271,7 @@ static enum gm_status device_close_apply(struct gm_market_sim *sim, uint32_t ind
         sim->closed_uploads += gm_worker_lease_held(hand->worker);
         loaded_state_drop(sim, machine);
     }
+    machine->closed = machine->closed && !actions->segment.reopens;
     if (machine->closed && (actions->run || actions->answer || actions->segment.step ||
                             actions->segment.query != NULL || (actions->upload && lacks)))
         return gm_error_set(err, GM_INTERNAL, "a worker uses a device that it has closed");
@@ -408,7 +409,8 @@ static enum gm_status event_make(struct gm_market_sim *sim, const struct gm_simu
     case GM_SIMULATE_EVENT_TICK:
         hand->ticks = false;
         event->kind = moment->number == 0 ? GM_WORKER_START
-                      : gm_worker_phase(hand->worker) == GM_WORKER_SUSPENDED &&
+                      : (gm_worker_phase(hand->worker) == GM_WORKER_SUSPENDED ||
+                         gm_worker_is_parked(hand->worker)) &&
                               sim->now_ms >= machine->resumes_ms
                           ? GM_WORKER_RESUME
                           : GM_WORKER_TICK;
