@@ -79,7 +79,8 @@ static enum gm_status secrets_ensure(struct gm_pool *pool, struct gm_error *err)
     char hex[2 * TOKEN_BYTES + 1];
     if (!has_file(pool, "broker.key") && (has_file(pool, "state.db") || has_file(pool, "up.json")))
         return gm_error_set(err, GM_EXISTS,
-                            "%s has a broker's state, but not its key: copy that there as "
+                            "%s has a broker's state, but not its key: copy a pool's broker.key, "
+                            "trusted.key and up.json there, or an ordinary broker's key as "
                             "broker.key (" ADOPTION "), or give another --dir",
                             pool->folder);
     if (has_file(pool, "state.db") && !has_file(pool, "trusted.key"))

@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "broker/server/backup/backup.h"
+#include "broker/server/backup/pool_files.h"
 #include "broker/server/backup/snapshot.h"
 #include "broker/server/store/ledger_mirror.h"
 #include "data/blob/blob_folder.h"
@@ -156,11 +157,16 @@ enum gm_status gm_broker_backup(struct gm_backup *keep, struct gm_error *err)
     if (status == GM_OK)
         status = target_lock(keep->backup, &lock, err);
     if (status == GM_OK)
+        status = gm_pool_files_check(keep->folder, keep->backup, err);
+    if (status == GM_OK)
         status = gm_snapshot_take(&still, keep->folder, log, keep->stop, err);
     if (status == GM_OK) {
         status = snapshot_copy(&still, keep, err);
         gm_snapshot_drop(&still);
     }
+    /* The state is saved even where the keys cannot be. */
+    if (status == GM_OK)
+        status = gm_pool_files_copy(keep->folder, keep->backup, true, err);
     gm_file_close(&lock);
     gm_mem_free(log);
     return status;
@@ -254,6 +260,7 @@ static enum gm_status state_restore(struct gm_store *state, struct gm_backup *ke
                                     struct gm_error *err)
 {
     struct gm_link_tree tree = {.stop = keep->stop, .replaces = true};
+    GM_TRY(gm_pool_files_copy(keep->backup, keep->folder, false, err));
     GM_TRY(damaged_state_move(keep->folder, err));
     GM_TRY(gm_link_tree_path_add(&tree, keep->backup, keep->folder, "blobs", err));
     GM_TRY(gm_link_tree_path_add(&tree, keep->backup, keep->folder, "fraud", err));
@@ -301,6 +308,8 @@ enum gm_status gm_broker_restore(struct gm_backup *keep, struct gm_error *err)
     enum gm_status status = gm_dir_make(keep->folder, 0700, err);
     if (status == GM_OK)
         status = target_lock(keep->folder, &lock, err);
+    if (status == GM_OK)
+        status = gm_pool_files_check(keep->backup, keep->folder, err);
     if (status == GM_OK)
         status = target_check(keep, err);
     if (status == GM_OK)

@@ -24,7 +24,7 @@ enum gm_status gm_broker_backup(struct gm_backup *keep, struct gm_error *err) GM
 /* Restores the broker's folder from the backup. Returns GM_EXISTS if the folder's state is
    undamaged, and GM_BUSY if a broker runs there. A damaged state is kept as state.db.damaged. The
    transparency log and the ledger's copy beside it stay, since they may be newer than the
-   backup. */
+   backup. So do the files of a pool (pool_files.h). */
 enum gm_status gm_broker_restore(struct gm_backup *keep, struct gm_error *err) GM_MUST_USE;
 
 struct gm_broker_health {

@@ -61,6 +61,18 @@ static enum gm_status bytes_copy(struct gm_link_tree *tree, struct gm_file *file
     return status;
 }
 
+/* Some file systems, such as FAT and mounted buckets, ignore a file's mode. */
+static enum gm_status privacy_check(const struct gm_file_writer *writer, struct gm_error *err)
+{
+    struct gm_file_info info;
+    GM_TRY(gm_file_info(writer->file, &info, err));
+    return info.is_private ? GM_OK
+                           : gm_error_set(err, GM_REFUSED,
+                                          "%s is not written, because its file system lets other "
+                                          "users read every file: name a folder on another one",
+                                          writer->path);
+}
+
 static enum gm_status file_copy(struct gm_link_tree *tree, const struct pair *pair,
                                 gm_file_mode mode, struct gm_error *err)
 {
@@ -69,7 +81,9 @@ static enum gm_status file_copy(struct gm_link_tree *tree, const struct pair *pa
     GM_TRY(gm_file_open(pair->from, GM_FILE_READ | GM_FILE_NO_FOLLOW, &file, err));
     enum gm_status status = gm_file_writer_open(&writer, pair->to, mode & 0777, err);
     if (status == GM_OK) {
-        status = bytes_copy(tree, file, pair->from, &writer, err);
+        status = tree->is_secret ? privacy_check(&writer, err) : GM_OK;
+        if (status == GM_OK)
+            status = bytes_copy(tree, file, pair->from, &writer, err);
         if (status == GM_OK)
             status = gm_file_writer_commit(&writer, err);
         else
@@ -82,6 +96,9 @@ static enum gm_status file_copy(struct gm_link_tree *tree, const struct pair *pa
 static enum gm_status file_add(struct gm_link_tree *tree, const struct pair *pair,
                                const struct gm_file_info *info, struct gm_error *err)
 {
+    if (tree->is_secret)
+        return tree->replaces || !gm_path_exists(pair->to) ? file_copy(tree, pair, 0600, err)
+                                                           : GM_OK;
     if (tree->replaces)
         gm_path_discard(pair->to);
     enum gm_status status = gm_path_link(pair->from, pair->to, NULL);

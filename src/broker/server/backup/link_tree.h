@@ -12,6 +12,9 @@
 struct gm_link_tree {
     const atomic_bool *stop; /* Setting it cancels the copy. It may be NULL. */
     bool replaces;           /* Existing files are replaced too, since they may be damaged. */
+    /* The files are secrets that may change, so they are copied for their owner alone, and never
+     * linked. */
+    bool is_secret;
     uint64_t file_count, size_bytes; /* These count the files that were copied. */
     bool missed;                     /* A file or folder vanished while it was being copied. */
 };

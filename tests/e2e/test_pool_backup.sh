@@ -1,0 +1,85 @@
+#!/bin/sh
+# A backup brings back a pool whose folder is lost, with the keys that its members have pinned.
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/market.sh"
+market_open "$(realpath "$1")"
+job_write job 2 1 0
+train_alone job
+export XDG_CONFIG_HOME="$dir/home" GRADMILL_THREADS=1
+cd "$dir" || exit 1
+
+up_says() {
+    runs up || fail "up has ended without saying: $1"
+    grep -q -e "$1" up.log
+}
+up() {
+    rm -f up.log
+    start up up "$@"
+    until_true up_says 'gradmill submit'
+}
+refused() { # CODE TEXT ARGUMENTS
+    wanted=$1 text=$2 code=0
+    shift 2
+    "$gradmill" "$@" >said.txt 2>&1 || code=$?
+    { [ $code -eq "$wanted" ] && grep -q -e "$text" said.txt; } || fail "$* ended with $code: $(cat said.txt)"
+}
+line_of() { grep " invitation .* gradmill $1" up.log | tail -n 1 | cut -d "'" -f 2; }
+backup() { "$gradmill" broker backup pool "$1" >/dev/null || fail "no backup in $1"; }
+pool_restore() { # BACKUP
+    finish TERM up
+    rm -r pool
+    "$gradmill" broker restore "$1" pool >/dev/null || fail "$1 cannot be restored"
+}
+members_work() { # JOB
+    up --dir pool
+    [ "$(line_of worker)" = "$line" ] || fail "the pool has another key, address or invitation"
+    until_true up_says 'has arrived'
+    XDG_CONFIG_HOME=$dir/buyer "$gradmill" submit job.json --set name="$1" --out "$1" || fail "the buyer is not served"
+    cmp alone-job/model.safetensors "$1/model.safetensors" || fail "the pool gives other weights"
+}
+
+up --dir pool --listen "$address"
+line=$(line_of worker)
+XDG_CONFIG_HOME=$dir/buyer "$gradmill" join "$(line_of join)" --name lab >/dev/null || fail "the buyer cannot join"
+start card worker --join "$line" --dir card
+until_true up_says 'has arrived'
+mkdir -m 755 backup pool/hosts
+echo secret >pool/hosts/box.key
+backup backup
+files='broker.key trusted.key page.token up.json hosts/box.key'
+for file in $files; do
+    [ "$(stat -c '%a %h' "backup/$file")" = '600 1' ] || fail "$file is no private copy"
+done
+pool_restore backup
+cmp backup/hosts/box.key pool/hosts/box.key || fail "a host's key is lost"
+members_work first
+
+# An earlier release's backup lacks the pool's files, which its manual said to copy by hand.
+mkdir by-hand
+backup earlier
+mv earlier/*.key* earlier/page.token earlier/up.json by-hand
+pool_restore earlier
+refused 4 'broker.key, trusted.key and up.json' up --dir pool
+cp -p by-hand/* pool
+members_work second
+backup earlier
+cmp pool/broker.key earlier/broker.key || fail "the next backup does not add the key"
+finish TERM up
+
+# A restore keeps newer options, and neither command mixes two pools.
+echo >>pool/up.json
+rm pool/state.db*
+"$gradmill" broker restore earlier pool >/dev/null || fail "the state alone cannot be restored"
+! cmp -s pool/up.json earlier/up.json || fail "the restore has replaced up.json"
+rm -r pool
+up --dir pool --listen "$address"
+refused 4 'key of another pool' broker backup pool backup
+finish TERM up
+rm pool/state.db*
+refused 4 'key of another pool' broker restore backup pool
+cmp backup/broker.key earlier/broker.key || fail "a new pool has replaced the saved key"
+
+broker_start
+cp -p broker.key broker
+"$gradmill" broker backup broker plain >/dev/null || fail "an ordinary broker has no backup"
+[ ! -e plain/broker.key ] || fail "an ordinary broker's key is in its backup"
