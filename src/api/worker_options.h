@@ -38,7 +38,8 @@
      "is searched too",                                                                            \
      NULL},                                                                                        \
     {"--min-price", "CREDITS", "the minimum price per TFLOPS-hour", "0"},                          \
-    {"--paid-only", NULL, "decline unpaid tasks if the broker has a price", NULL},                 \
+    {"--paid-only", NULL, "decline unpaid tasks if the broker has a price, as by default", NULL},  \
+    {"--no-paid-only", NULL, "take unpaid tasks too", NULL},                                       \
     {"--no-segments", NULL, "take only single tasks, and no leases for many steps", NULL},         \
     GM_JOB_POLICY_OPTIONS,                                                                         \
     {"--priority", "LEVEL",                                                                        \

@@ -83,13 +83,15 @@ static enum gm_status config_make(gradmill_worker *worker, struct gm_error *err)
         .machine = gm_load_u64(machine) | 1,
         .hub = {.endpoint = gm_args_value(&worker->args, "--hub"), .proxy = worker->keys.proxy},
         .segments = !gm_args_has(&worker->args, "--no-segments"),
-        .paid_only = gm_args_has(&worker->args, "--paid-only"),
+        .paid_only = !gm_args_has(&worker->args, "--no-paid-only"),
         .upload_bytes_per_s = worker->lending.caps.upload_bytes_per_s,
         .traffic_left = worker->lending.caps.month_bytes != 0 ? gm_lending_traffic_left : NULL,
         .traffic_ctx = &worker->lending,
         .policy = worker->deals.has_policy ? &worker->deals.policy : NULL,
         .consult = gm_job_policy_consult,
     };
+    if (!worker->config.paid_only && gm_args_has(&worker->args, "--paid-only"))
+        return gm_error_set(err, GM_USAGE, "--paid-only and --no-paid-only: expected one of them");
     (void)snprintf(worker->build, sizeof worker->build, "%s+%s", GM_VERSION, gm_commit);
     if (worker->config.hub.endpoint != NULL)
         GM_TRY(gm_hub_endpoint_check("--hub", worker->config.hub.endpoint, err));

@@ -131,10 +131,11 @@ bool gm_service_dropped_options_append(struct gm_buf *out, const char *earlier, 
             gm_buf_print(out, " %.*s", (int)option_length(at), at);
     }
     for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++) {
-        const char *name = defaults[i].name;
+        const char *name = defaults[i].name, *opposite = defaults[i].opposite;
         if (options_have(now, name, strlen(name), true) &&
-            !options_have(earlier, name, strlen(name), true))
-            gm_buf_print(out, " %s", defaults[i].opposite);
+            !options_have(earlier, name, strlen(name), true) &&
+            !options_have(earlier, opposite, strlen(opposite), true))
+            gm_buf_print(out, " %s", opposite);
     }
     return out->size_bytes > start;
 }

@@ -11,8 +11,7 @@
      "the last installation are not tested again", "2m"},                                          \
     {"--no-idle", NULL, "work while somebody uses this machine too, instead of --idle 5m", NULL},  \
     {"--no-mains", NULL, "work on battery too, instead of --mains", NULL},                         \
-    {"--no-yield", NULL, "keep a GPU that another program uses, instead of --yield", NULL},        \
-    {"--no-paid-only", NULL, "take unpaid tasks too, instead of --paid-only", NULL}
+    {"--no-yield", NULL, "keep a GPU that another program uses, instead of --yield", NULL}
 /* clang-format on */
 
 /* Adds the service's defaults and the options set by environment variables to `args`, so that

@@ -103,7 +103,7 @@ static void lease_terms_log(struct gm_worker *worker, bool unpaid, struct gm_wor
     if (deal->price == taken->price && strcmp(deal->job, taken->job) == 0)
         return;
     *taken = *deal;
-    const char *takes = unpaid ? "takes unpaid work (see --paid-only):" : "takes";
+    const char *takes = unpaid ? "takes unpaid work (--no-paid-only):" : "takes";
     lease_terms_format(worker, worker->command != NULL ? "asks about" : takes, text);
     gm_worker_mention(worker, out, text);
 }

@@ -80,16 +80,22 @@ until_true ledger_agrees
 say "ok: the counts outlast a restart and a crash"
 [ $segments = never ] || exit 0 # Below, no worker would be left to run a segment.
 
-# Work under the profile fast/1 cannot be verified, so it is unpaid. Only the machine without
-# --power-price takes it.
+# Work under the profile fast/1 cannot be verified, so it is unpaid. It takes --no-paid-only, and
+# no --power-price, for a machine to accept it.
 finish TERM b
-lend b --slot 1
+lend b --slot 1 --no-paid-only
 sed 's,exact-f32/1,fast/1,' "$dir/job.json" >"$dir/fast.json"
-until holds b 'machine["unpaid"] > 0'; do
-    ! late || fail "no unpaid work was counted"
-    job_run fast
+for options in '' '--no-paid-only --power-price 0.25 --watts 200'; do
+    finish TERM a
+    # shellcheck disable=SC2086 # several words
+    lend a $options
+    unpaid=$(value b 'machine["unpaid"]')
+    until holds b "machine['unpaid'] > $unpaid"; do
+        ! late || fail "no unpaid work was counted"
+        job_run fast
+    done
+    check a 'machine["unpaid"] == 0'
 done
-check a 'machine["unpaid"] == 0'
 until_true ledger_agrees
 
 # This sample of tally.json records a power draw of 200 W for 1 kFLOP/s of paid work, which cannot

@@ -102,6 +102,7 @@ unsaid 'Comparing results'
 for word in "$odd" --idle --mains --yield --paid-only; do
     ! has_word "$word" || fail "the worker still has $word"
 done
+has_word --no-paid-only || fail "the worker declines unpaid tasks"
 has_word "$dir/$odd/state" || fail "the worker has left its folder"
 tr '\0' '\n' <"/proc/$(worker_pid)/environ" | grep -qx 'MINE=by hand' || fail "the owner's variable is gone"
 

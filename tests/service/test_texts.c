@@ -72,6 +72,7 @@ static const char *options_of(const char *const *list, bool has_gpu)
                                              {"--mains", NULL, "", NULL},
                                              {"--yield", NULL, "", NULL},
                                              {"--paid-only", NULL, "", NULL},
+                                             {"--no-paid-only", NULL, "", NULL},
                                              {"--grace", "TIME", "", NULL},
                                              {"--device", "ID", "", NULL},
                                              {"--backend", "NAME", "", NULL},
@@ -92,7 +93,7 @@ Test(service, the_defaults_take_the_gpus_and_give_way_to_the_owners_options)
                      "--idle 1h --mains --paid-only --device cpu");
     cr_assert_eq(setenv("GRADMILL_DEVICE", "cuda:1", 1), 0);
     cr_assert_str_eq(options_of(GM_WORDS("no-idle", "no-mains", "no-paid-only"), true),
-                     "--yield --device cuda:1");
+                     "--no-paid-only --yield --device cuda:1");
 }
 
 Test(service, all_gaps_have_one_command)
