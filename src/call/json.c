@@ -1,7 +1,12 @@
 #include "call/json.h"
 
+#include <assert.h>
+#include <string.h>
+
+#include "base/buf_print.h"
 #include "base/bytes.h"
 #include "base/mem.h"
+#include "base/plain_text.h"
 #include "base/utf8.h"
 
 json_t *gm_json_hex(const uint8_t *bytes, size_t size_bytes)
@@ -42,4 +47,27 @@ enum gm_status gm_json_append(json_t *list, json_t *item, struct gm_error *err)
     return json_array_append_new(list, item) == 0
                ? GM_OK
                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+char *gm_json_plain_dump(const json_t *value, size_t flags)
+{
+    char *text = json_dumps(value, flags);
+    if (text == NULL)
+        return NULL;
+    struct gm_buf plain;
+    gm_buf_init(&plain, SIZE_MAX);
+    for (size_t at = 0, length = strlen(text), size; at < length; at += size) {
+        uint32_t code = 0;
+        size = gm_utf8_read((struct gm_bytes){(const uint8_t *)text + at, length - at}, &code);
+        assert(size > 0); /* Jansson writes only UTF-8. */
+        if (gm_char_is_control(code))
+            gm_buf_print(&plain, "\\u%04x", (unsigned)code);
+        else
+            gm_buf_append(&plain, text + at, size);
+    }
+    gm_buf_append(&plain, "", 1);
+    gm_mem_free(text);
+    text = plain.status == GM_OK ? gm_mem_copy_text((const char *)plain.data) : NULL;
+    gm_buf_fini(&plain);
+    return text;
 }

@@ -16,5 +16,8 @@ json_t *gm_json_text(const char *bytes, size_t size_bytes);
 /* Appends the item and takes ownership of it. A NULL item, as Jansson returns when memory runs out,
    gives GM_NO_MEMORY. */
 enum gm_status gm_json_append(json_t *list, json_t *item, struct gm_error *err) GM_MUST_USE;
+/* Like json_dumps for a single line, but escapes every character that could control a terminal, and
+   not only those that JSON forbids. */
+char *gm_json_plain_dump(const json_t *value, size_t flags);
 
 #endif

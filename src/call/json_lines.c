@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "call/json.h"
 
 enum gm_status gm_json_lines_open(struct gm_json_lines *lines, const char *path, const char *begins,
                                   struct gm_error *err)
@@ -97,7 +98,7 @@ enum gm_status gm_json_lines_append(struct gm_json_lines *lines, const json_t *o
         GM_TRY(gm_file_write_at(lines->file, lines->size_bytes, "\n", 1, err));
     lines->size_bytes += lines->unended;
     lines->unended = false;
-    char *text = json_dumps(object, JSON_COMPACT | JSON_REAL_PRECISION((size_t)digits));
+    char *text = gm_json_plain_dump(object, JSON_COMPACT | JSON_REAL_PRECISION((size_t)digits));
     if (text == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     const size_t size = strlen(text) + 1;
