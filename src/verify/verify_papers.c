@@ -13,6 +13,7 @@ struct folder {
     const char *unpacked; /* the folder of --unpack, where each token gets its own file, or NULL */
     struct gm_paper *papers;
     size_t count, capacity;
+    struct gm_error damage; /* This names the first part that could not be read, if any. */
 };
 
 /* ---- reading ---- */
@@ -58,7 +59,10 @@ static enum gm_status folder_read(struct folder *folder, struct gm_error *err)
 {
     if (folder->unpacked != NULL)
         GM_TRY(gm_dir_make(folder->unpacked, 0755, err));
-    GM_TRY(gm_token_folder_read(folder->verify->path, token_add, folder, err));
+    const enum gm_status status =
+        gm_token_folder_read(folder->verify->path, token_add, folder, &folder->damage);
+    if (status == GM_CANCELLED || status == GM_NO_MEMORY || (status != GM_OK && folder->count == 0))
+        return gm_error_set(err, status, "%s", folder->damage.text);
     if (folder->count == 0)
         return gm_error_set(err, GM_NOT_FOUND,
                             "%s: no tokens in this folder; for a job of that name, give its id",
@@ -133,6 +137,9 @@ static enum gm_status folder_check_report(const struct folder *folder, struct gm
     if (sums.broken > 0)
         return gm_error_set(err, GM_UNTRUSTED, "%s: the broker contradicts itself in %zu leases",
                             folder->verify->path, sums.broken);
+    if (folder->damage.status != GM_OK)
+        return gm_error_set(err, folder->damage.status, "%s; all other tokens were checked",
+                            folder->damage.text);
     return GM_OK;
 }
 

@@ -60,3 +60,15 @@ ask verify "$job" --replay 3 >"$dir/verify.log" 2>&1 || fail "verify --replay en
 tokens_count a attestation
 [ "$kept" -lt 100 ] || fail "the worker keeps $kept attestations"
 "$gradmill" verify "$dir/a/receipts" >"$dir/receipts.log" 2>&1 || fail "its receipts are not valid"
+
+# A power cut's zeros are no damage, and damage hides only the token that it has struck.
+finish TERM a
+leases() { "$gradmill" verify "$dir/a/receipts" --json >"$dir/receipts.json" 2>"$dir/receipts.log"; grep -o '"lease"' "$dir/receipts.json" | wc -l; }
+whole=$(leases)
+for file in "$dir"/a/receipts/*.cborseq; do head -c 5000 /dev/zero >>"$file"; done
+"$gradmill" verify "$dir/a/receipts" >/dev/null && [ "$(leases)" = "$whole" ] || fail "zeros hide the receipts"
+for at in 200 0; do
+    for file in "$dir"/a/receipts/*.cborseq; do printf '\377\377' | dd of="$file" bs=1 seek=$at conv=notrunc 2>/dev/null; done
+    [ "$(leases)" = "$whole" ] && grep -q 'cborseq: .*all other tokens were checked' "$dir/receipts.log" ||
+        fail "damage at byte $at hides the receipts, or is not named"
+done

@@ -28,40 +28,64 @@ static struct gm_bytes first_item(const uint8_t *bytes, size_t size_bytes)
     return gm_cbor_skip(&reader, "token", &item) == GM_OK ? item : (struct gm_bytes){NULL, 0};
 }
 
-/* Passes the complete tokens in the bytes to `take`, and sets *used to their total size. Unless
-   `last` is set, it stops once the remaining bytes may be too few for a whole token. */
-static enum gm_status complete_tokens_visit(const char *path, const uint8_t *bytes,
-                                            size_t size_bytes, bool last, size_t *used,
-                                            gm_token_take *take, void *ctx, struct gm_error *err)
+struct reading {
+    gm_token_take *take;
+    void *ctx;
+    const char *path;
+    struct gm_error damage; /* This is the first failure, or the one that ends the reading. */
+    bool is_astray;         /* The bytes since the last token are none, so the next is searched. */
+};
+
+static bool ends_reading(enum gm_status status)
 {
-    *used = 0;
-    while (size_bytes - *used >= GM_TOKEN_BYTES_MAX || (last && *used < size_bytes)) {
-        struct gm_bytes item = first_item(bytes + *used, size_bytes - *used);
-        if (item.size_bytes == 0 && size_bytes - *used < GM_TOKEN_BYTES_MAX)
-            break; /* The last token is truncated. */
-        if (item.size_bytes == 0)
-            return gm_error_set(err, GM_INVALID, "%s: what follows a token is none", path);
-        GM_TRY(take(ctx, path, item, err));
-        *used += item.size_bytes;
-    }
-    return GM_OK;
+    return status == GM_CANCELLED || status == GM_NO_MEMORY;
 }
 
-static enum gm_status sequence_read(const char *path, uint8_t *bytes, gm_token_take *take,
-                                    void *ctx, struct gm_error *err)
+static void damage_note(struct reading *reading, enum gm_status status, const struct gm_error *why)
+{
+    if (status != GM_OK && (reading->damage.status == GM_OK || ends_reading(status)))
+        (void)gm_error_set(&reading->damage, status, "%s", why->text);
+}
+
+/* Passes on the token with which `rest` begins, and returns how many bytes are done with. A power
+   cut leaves zeros or a truncated last token, which are no damage. */
+static size_t next_token_visit(struct reading *reading, struct gm_bytes rest)
+{
+    struct gm_error why;
+    if (rest.data[0] == 0)
+        return 1;
+    const struct gm_bytes item = first_item(rest.data, rest.size_bytes);
+    const bool found =
+        item.size_bytes > 0 && (!reading->is_astray || gm_token_kind_of(item) != GM_TOKEN_UNKNOWN);
+    if (found ? reading->is_astray : rest.size_bytes >= GM_TOKEN_BYTES_MAX)
+        damage_note(
+            reading,
+            gm_error_set(&why, GM_INVALID, "%s: what follows a token is none", reading->path),
+            &why);
+    const enum gm_status status =
+        found ? reading->take(reading->ctx, reading->path, item, &why) : GM_OK;
+    damage_note(reading, status, &why);
+    reading->is_astray = !found || status != GM_OK;
+    return reading->is_astray ? 1 : item.size_bytes;
+}
+
+static enum gm_status sequence_read(struct reading *reading, uint8_t *bytes, struct gm_error *err)
 {
     struct gm_file *file;
     size_t held = 0;
-    size_t used = 0;
     enum gm_status status = GM_OK;
-    GM_TRY(gm_file_open(path, GM_FILE_READ | GM_FILE_STDIO, &file, err));
-    for (bool last = false; !last && status == GM_OK; held -= used) {
+    GM_TRY(gm_file_open(reading->path, GM_FILE_READ | GM_FILE_STDIO, &file, err));
+    for (bool last = false; !last && !ends_reading(reading->damage.status);) {
+        size_t used = 0;
         held += fread(bytes + held, 1, READ_BYTES - held, gm_file_stdio(file));
         last = held < READ_BYTES;
-        status = ferror(gm_file_stdio(file)) != 0
-                     ? gm_error_stdio(err, path, "cannot read")
-                     : complete_tokens_visit(path, bytes, held, last, &used, take, ctx, err);
-        memmove(bytes, bytes + used, held - used);
+        if (ferror(gm_file_stdio(file)) != 0)
+            status = gm_error_stdio(err, reading->path, "cannot read");
+        /* Before the file's end, fewer bytes may be only the beginning of a token. */
+        while (held - used >= (last ? 1 : GM_TOKEN_BYTES_MAX))
+            used += next_token_visit(reading, (struct gm_bytes){bytes + used, held - used});
+        held -= used;
+        memmove(bytes, bytes + used, held);
     }
     gm_file_close(&file);
     return status;
@@ -70,12 +94,14 @@ static enum gm_status sequence_read(const char *path, uint8_t *bytes, gm_token_t
 enum gm_status gm_token_sequence_read(const char *file, struct gm_bytes tokens, gm_token_take *take,
                                       void *ctx, struct gm_error *err)
 {
-    size_t used;
-    GM_TRY(
-        complete_tokens_visit(file, tokens.data, tokens.size_bytes, true, &used, take, ctx, err));
-    return used == tokens.size_bytes
-               ? GM_OK
-               : gm_error_set(err, GM_INVALID, "%s: a token is truncated", file);
+    for (size_t used = 0; used < tokens.size_bytes;) {
+        const struct gm_bytes item = first_item(tokens.data + used, tokens.size_bytes - used);
+        if (item.size_bytes == 0)
+            return gm_error_set(err, GM_INVALID, "%s: a token is truncated or malformed", file);
+        GM_TRY(take(ctx, file, item, err));
+        used += item.size_bytes;
+    }
+    return GM_OK;
 }
 
 static enum gm_status single_token_file_read(const char *path, gm_token_take *take, void *ctx,
@@ -102,22 +128,26 @@ enum gm_status gm_token_folder_read(const char *folder, gm_token_take *take, voi
     enum gm_status status = gm_dir_list(folder, &names, err);
     GM_TRY(gm_error_reword(err, status, folder, "cannot read the folder"));
     uint8_t *bytes = gm_mem_new(READ_BYTES, 1);
-    if (bytes == NULL)
-        status = gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder);
-    for (size_t i = 0; i < names.count && status == GM_OK; i++) {
+    struct reading reading = {.take = take, .ctx = ctx};
+    for (size_t i = 0; i < names.count && !ends_reading(reading.damage.status); i++) {
+        struct gm_error why;
         if (!is_token_file(names.names[i]))
             continue;
         char *path = gm_path_join(folder, names.names[i]);
-        if (path != NULL)
-            status = ends_with(path, ".cose") ? single_token_file_read(path, take, ctx, err)
-                                              : sequence_read(path, bytes, take, ctx, err);
+        reading.path = path;
+        reading.is_astray = false;
+        if (path != NULL && bytes != NULL)
+            status = ends_with(path, ".cose") ? single_token_file_read(path, take, ctx, &why)
+                                              : sequence_read(&reading, bytes, &why);
         else
-            status = gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder);
+            status = gm_error_set(&why, GM_NO_MEMORY, "%s: not enough memory", folder);
+        damage_note(&reading, status, &why);
         gm_mem_free(path);
     }
     gm_names_fini(&names);
     gm_mem_free(bytes);
-    return status;
+    status = reading.damage.status;
+    return status == GM_OK ? GM_OK : gm_error_set(err, status, "%s", reading.damage.text);
 }
 
 /* ---- writing ---- */

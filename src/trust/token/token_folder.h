@@ -6,14 +6,14 @@
 #include "base/os/file.h"
 #include "trust/token/token.h"
 
-/* The callback for each token, which was read from `file`. Any status but GM_OK ends the
-   reading. */
+/* The callback for each token, which was read from `file`. */
 typedef enum gm_status gm_token_take(void *ctx, const char *file, struct gm_bytes token,
                                      struct gm_error *err);
 
 /* Calls `take` for every token in the folder; those of .cborseq files come in the order in which
-   they were written. A token that a power cut has truncated ends its file. Returns GM_INVALID if a
-   file has something other than a token. */
+   they were written. Zeros, and a last token that a power cut has truncated, are skipped. The
+   reading goes on past anything else that is no token (GM_INVALID) or that `take` refuses, and then
+   returns the first such failure. Only GM_CANCELLED and GM_NO_MEMORY end it early. */
 enum gm_status gm_token_folder_read(const char *folder, gm_token_take *take, void *ctx,
                                     struct gm_error *err) GM_MUST_USE;
 
