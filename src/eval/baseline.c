@@ -44,18 +44,12 @@ const char *gm_baseline_adapter_base_path(const struct gm_args *args, const char
 static enum gm_status adapter_open_on_base(const char *adapter, const char *base,
                                            struct gm_pretrained *out, struct gm_error *err)
 {
-    struct gm_warnings misfit = {{0}};
     GM_TRY(gm_result_open(adapter, base, out, err));
     char *located = gm_result_locate(adapter);
-    enum gm_status status = located != NULL
-                                ? gm_fingerprint_compare(out->weights, base, located, &misfit, err)
-                                : gm_error_no_memory(err);
+    const enum gm_status status =
+        located != NULL ? gm_fingerprint_compare(out->weights, base, located, NULL, err)
+                        : gm_error_no_memory(err);
     gm_mem_free(located);
-    if (status == GM_OK && misfit.text[0] != '\0')
-        status = gm_error_set(err, GM_INVALID,
-                              "%.200s has other weights than the base model that %.200s was "
-                              "trained on",
-                              base, adapter);
     if (status != GM_OK)
         gm_pretrained_close(out);
     return status;

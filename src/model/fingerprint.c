@@ -93,11 +93,18 @@ enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char 
     const enum gm_status status = fingerprint_make(base, &print, err);
     const bool norms =
         status == GM_OK && recorded_hash_differs(noted, "norms_and_biases", print.norms_and_biases);
-    if (norms || (status == GM_OK && recorded_hash_differs(noted, "matrices", print.matrices)))
-        gm_warn(warnings,
-                "%s has other weights than the base model that this adapter was trained on%s",
-                base_folder,
-                norms ? "" : ": one of the two is quantized, or has another adapter merged in");
+    const bool differs =
+        norms || (status == GM_OK && recorded_hash_differs(noted, "matrices", print.matrices));
     gm_json_free(noted);
-    return status;
+    if (!differs)
+        return status;
+    struct gm_error why;
+    (void)gm_error_set(
+        &why, GM_INVALID,
+        "%.140s has other weights than the base model that %.80s was trained on%s", base_folder,
+        adapter, norms ? "" : ": one of the two is quantized, or has another adapter merged in");
+    if (warnings == NULL)
+        return gm_error_set(err, GM_INVALID, "%s", why.text);
+    gm_warn(warnings, "%s", why.text);
+    return GM_OK;
 }

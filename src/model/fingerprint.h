@@ -9,8 +9,9 @@ extern const char gm_fingerprint_file[];
 enum gm_status gm_fingerprint_write(const struct gm_weights *base, const char *adapter,
                                     struct gm_error *err) GM_MUST_USE;
 
-/* Warns if the fingerprint in the folder `adapter` does not match the base model in
-   `base_folder`. */
+/* Returns GM_INVALID if the folder `adapter` has a fingerprint that does not match the base model
+   in `base_folder`. Where the user has chosen that base in place of the adapter's own, the caller
+   passes `warnings`, and a mismatch is only noted there. */
 enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char *base_folder,
                                       const char *adapter, struct gm_warnings *warnings,
                                       struct gm_error *err) GM_MUST_USE;

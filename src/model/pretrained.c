@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/os/error.h"
 #include "base/os/file_name.h"
+#include "base/text.h"
 #include "hub/hub.h"
 #include "model/adapter_ends.h"
 #include "model/config_file.h"
@@ -143,7 +144,13 @@ static enum gm_status adapter_open(struct gm_pretrained *out, const char *folder
         return gm_error_at(err, status, "the adapter does not fit --base");
     GM_TRY(status);
     GM_TRY(gm_adapter_frozen_check(out->adapter, out->weights, err));
-    return gm_fingerprint_compare(out->weights, out->folder, folder, &out->warnings, err);
+    status = gm_fingerprint_compare(out->weights, out->folder, folder,
+                                    base != NULL ? &out->warnings : NULL, err);
+    if (status == GM_INVALID && base == NULL && err != NULL)
+        gm_text_append(err->text, sizeof err->text,
+                       "; name the right base with --base, with which `generate` and `merge` also "
+                       "take another");
+    return status;
 }
 
 static enum gm_status full_model_open(struct gm_pretrained *out, const char *path, bool is_folder,

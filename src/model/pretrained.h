@@ -26,13 +26,14 @@ struct gm_pretrained {
     /* This is the adapter as a model, which owns `model`. It is NULL without an adapter. */
     struct gm_model *adapted;
     struct gm_weights *adapter; /* These are the weights of `adapted`. */
-    /* These report ignored config fields, and a base model that differs from the adapter's. */
+    /* These report ignored config fields, and a given base that differs from the adapter's. */
     struct gm_warnings warnings;
 };
 
 /* Opens the model at `path`, which may also be the name of a pulled model. Unless it is NULL,
-   `base` is a folder or such a name, and replaces the base model that an adapter names. Dropout is
-   off. After a failure there is nothing to close. */
+   `base` is a folder or such a name, and replaces the base model that an adapter names. Without it,
+   a base with other weights than the adapter's fingerprint gives GM_INVALID. Dropout is off. After
+   a failure there is nothing to close. */
 enum gm_status gm_pretrained_open(const char *path, const char *base, struct gm_pretrained *out,
                                   struct gm_error *err) GM_MUST_USE;
 void gm_pretrained_close(struct gm_pretrained *pretrained);

@@ -169,5 +169,13 @@ expect 0 model merge a1 --out moved-merged --base moved
 cmp moved-merged/model.safetensors a1-merged/model.safetensors || fail "--base gives other weights"
 expect 0 'warning: other has other weights' generate a1 --base other --prompt-tokens 1 --tokens 1
 expect 0 'warning: other has other weights' merge a1 --base other --out other-merged
+cp -r other tied
+expect 3 'tied has other weights.*--base' generate a1 --prompt-tokens 1 --tokens 1
+expect 3 'tied has other weights.*--base' merge a1 --out none
+expect 0 'warning: tied has other weights' generate a1 --base tied --prompt-tokens 1 --tokens 1
+cp -r a1 unmarked
+rm unmarked/base_fingerprint.json
+expect 0 . generate unmarked --prompt-tokens 1 --tokens 1
+rm -r tied
 expect 2 '--base: moved is not a folder with' generate moved --base other --prompt-tokens 1
 [ ! -e none ] || fail "a refused merge made its folder"
