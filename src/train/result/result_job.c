@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/os/file_name.h"
 #include "model/adapter.h"
+#include "model/fingerprint.h"
 #include "train/result/model_card.h"
 #include "train/result/provenance_inputs.h"
 #include "train/result/result_prompting.h"
@@ -182,7 +183,12 @@ static enum gm_status pinned_base_open(const char *folder, const char *pinned,
     struct gm_error why;
     if (gm_hub_find(pinned, &base, &why) == GM_OK) {
         gm_mem_free(base);
-        return gm_pretrained_open(folder, pinned, out, err);
+        GM_TRY(gm_pretrained_open(folder, pinned, out, err));
+        /* The record has named this base, and not the user. */
+        const enum gm_status fits = gm_fingerprint_compare(out->weights, pinned, folder, NULL, err);
+        if (fits != GM_OK)
+            gm_pretrained_close(out);
+        return fits;
     }
     const enum gm_status status = gm_pretrained_open(folder, NULL, out, err);
     if (status == GM_OK)
@@ -190,6 +196,9 @@ static enum gm_status pinned_base_open(const char *folder, const char *pinned,
                 "the adapter was trained on another commit of its base than the one that is used; "
                 "`gradmill pull %s` fetches the right one",
                 pinned);
+    if (status == GM_INVALID)
+        return gm_error_at(err, status, "the base's commit is missing (`gradmill pull %s`)",
+                           pinned);
     if (status != GM_NOT_FOUND || err == NULL)
         return status;
     *err = why;
