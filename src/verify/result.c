@@ -234,6 +234,11 @@ static json_t *outcome_json(const struct gm_result_check *check, bool refuted, j
                        "A subfolder does not match its own record. The rest was checked. ");
     gm_text_append(sentence, sizeof sentence, "%s",
                    refuted ? levels[check->level].refuted : levels[check->level].established);
+    const json_int_t steps = json_integer_value(json_object_get(check->record.figures, "steps"));
+    if (complete && check->record.step < steps)
+        gm_text_append(sentence, sizeof sentence, " They have the weights after %s %lld of %lld.",
+                       check->rounds ? "round" : "step", (long long)check->record.step,
+                       (long long)steps);
     if (check->base_renamed && check->level >= GM_LEVEL_INPUTS)
         gm_text_append(sentence, sizeof sentence, " %s adapter's name for its base differs.",
                        complete ? "Only the" : "The");
