@@ -173,6 +173,9 @@ enum gm_status gm_market_base_hub_fetch_request(struct gm_market *market,
             out->withheld = manifest;
         obstacle = why.text;
     }
+    /* The broker is on this machine, and the run itself says how the hosts get the base. */
+    if (market->is_private)
+        return GM_OK;
     if (out->derived)
         user_notify(market, "the broker has %s from the Hub, so its %s are not uploaded",
                     base->model.name, size);

@@ -44,6 +44,7 @@ export HF_ENDPOINT="$hub" HF_TOKEN=secret
 
 run good/base box public
 says 'box: fetching good/base from the Hub'
+! grep 'uploads the base' last.log || fail "an upload is announced"
 [ "$(downloads laptop) $(downloads box)" = '1 1' ] || fail "the base was not downloaded once on each side"
 [ "$tunnel_bytes" -lt $((base_bytes / 4)) ] || fail "the base went through the tunnel"
 ! grep -i 'secret\|bearer' box-hub/log || fail "the host has the token"
