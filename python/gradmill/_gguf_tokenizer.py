@@ -138,6 +138,24 @@ def _special_tokens_read(folder: Path, file: Record, size: int, pieces: bool) ->
     return special
 
 
+def _stop_tokens_name(special: gguf.SpecialVocab, folder: Path, tokens: list[_Token]) -> None:
+    """Names the further tokens at which generation stops, of which GGUF has room for two.
+
+    Those of the chat template come first, since one of them ends a turn.
+    """
+    named, template = special.special_token_ids, str(special.chat_template)
+    listed = json_read(folder / "generation_config.json").get("eos_token_id")
+    known = {named.get(kind) for kind in ("eos", "eot", "eom")}
+    stops = [
+        stop
+        for stop in (listed if isinstance(listed, list) else [listed])
+        if isinstance(stop, int) and 0 <= stop < len(tokens) and stop not in known
+    ]
+    ordered = sorted(reversed(stops), key=lambda stop: tokens[stop].text not in template)
+    free = [kind for kind in ("eot", "eom") if kind not in named]
+    named.update(zip(free, ordered))
+
+
 def _newer_keys_describe(writer: gguf.GGUFWriter, file: Record, settings: Record) -> None:
     """Writes the keys that llama.cpp's converter has, but the gguf package on PyPI still lacks."""
     schemes = [step.get("prepend_scheme") for step in _steps(file, "pre_tokenizer")]
@@ -177,5 +195,6 @@ def describe(writer: gguf.GGUFWriter, folder: Path, size: int) -> None:
     special = _special_tokens_read(folder, file, size, pieces)
     if llama and size == _CODE_LLAMA_VOCAB:
         special.special_token_ids["eot"] = _CODE_LLAMA_END
+    _stop_tokens_name(special, folder, tokens)
     special.add_to_gguf(writer, quiet=True)
     _newer_keys_describe(writer, file, settings)

@@ -66,6 +66,36 @@ def test_the_file_has_the_merged_weights_in_every_type(adapter):
     assert np.array_equal(tensors()["blk.0.attn_q.weight"].data, wanted)
 
 
+def test_the_file_names_every_token_that_ends_an_answer(base):
+    shutil.copytree(base, "model")
+    added = json.loads((base / "tokenizer.json").read_text())["added_tokens"]
+    ids = {token["content"]: token["id"] for token in added}
+    end, turn = ids["<|im_end|>"], ids["<|im_start|>"]
+    stops = json.dumps({"eos_token_id": [end, turn, 200]})
+    pathlib.Path("model/generation_config.json").write_text(stops)
+    gradmill.merge("model", gguf=True)
+    fields = gguf.GGUFReader("model/model.gguf").fields
+    named = [fields[f"tokenizer.ggml.{kind}_token_id"].contents() for kind in ("eos", "eot", "eom")]
+    assert named == [end, turn, 200]
+
+
+def test_an_adapter_runs_only_on_its_own_base_unless_another_is_named(job, base):
+    shutil.copytree(base, "base")
+    gradmill.train(**job | {"base": "base"}, out="adapter", progress=False)
+    gradmill.merge("adapter", out="tuned")
+    shutil.copy("tuned/model.safetensors", "base")
+    for use in (
+        lambda: gradmill.merge("adapter", out="merged", gguf=True),
+        lambda: gradmill.Model("adapter"),
+        lambda: gradmill.evaluate("adapter", job["data"]),
+        lambda: gradmill.evaluate("tuned", job["data"], against="adapter"),
+    ):
+        with pytest.raises(gradmill.InputError, match="base has other weights"):
+            use()
+    gradmill.Model("adapter", base="base").close()
+    gradmill.merge("adapter", out="merged", base="base", gguf=True)
+
+
 def test_memory_does_not_grow_with_the_model(base):
     def peak_bytes(layers):
         name = f"layers-{layers}"
