@@ -10,6 +10,7 @@
 #include "base/os/clock.h"
 #include "base/scratch.h"
 #include "base/text.h"
+#include "call/json.h"
 #include "call/json_lines.h"
 #include "device/gpu_choice.h"
 #include "eval/baseline.h"
@@ -165,23 +166,16 @@ static enum gm_status trained_model_load(struct run *run, struct gm_error *err)
 
 /* ---- the records ---- */
 
-static int bytes_write(const char *bytes, size_t size, void *buffer)
-{
-    gm_buf_append(buffer, bytes, size);
-    return ((struct gm_buf *)buffer)->status == GM_OK ? 0 : -1;
-}
-
 static enum gm_status line_write(void *ctx, const json_t *line, struct gm_error *err)
 {
     struct run *run = ctx;
-    struct gm_buf text;
-    gm_buf_init(&text, SIZE_MAX);
-    const bool whole = json_dump_callback(line, bytes_write, &text, JSON_COMPACT) == 0 &&
-                       bytes_write("\n", 1, &text) == 0;
-    const enum gm_status status =
-        whole ? gm_file_writer_write(&run->out, text.data, text.size_bytes, err)
-              : gm_error_no_memory(err);
-    gm_buf_fini(&text);
+    char *text = gm_json_plain_dump(line, JSON_COMPACT);
+    if (text == NULL)
+        return gm_error_no_memory(err);
+    const size_t size = strlen(text) + 1;
+    text[size - 1] = '\n';
+    const enum gm_status status = gm_file_writer_write(&run->out, text, size, err);
+    gm_mem_free(text);
     return status;
 }
 

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "data/split_survey.h"
 #include "eval/eval.h"
+#include "inference/data_choice.h"
 #include "train/run/data_options.h"
 
 const char *gm_eval_candidate_path(const struct gm_eval *eval, enum gm_eval_place place,
@@ -84,46 +85,14 @@ static enum gm_status pipe_spool(struct gm_eval *eval, const char *data, struct 
 
 /* ---- splits ---- */
 
-static enum gm_status needs_conversion_error(struct gm_eval *eval, const char *data,
-                                             struct gm_error *err)
-{
-    GM_TRY(gm_call_result(eval->call, json_pack("{s:b}", "needs_conversion", true), err));
-    return gm_error_set(
-        err, GM_UNSUPPORTED,
-        "%.200s has to be converted to JSON Lines, which needs the Python package%s", data,
-        gm_system_is_windows() ? "" : ": pip install 'gradmill[data]'");
-}
-
-static char *patterns_join(const char *root, const json_t *patterns)
-{
-    char *folder = gm_pattern_escape(root);
-    struct gm_buf list;
-    gm_buf_init(&list, SIZE_MAX);
-    for (size_t i = 0; folder != NULL && i < json_array_size(patterns); i++) {
-        const char *pattern = json_string_value(json_array_get(patterns, i));
-        gm_buf_append(&list, "\n", i > 0);
-        gm_buf_append(&list, folder, strlen(folder));
-        gm_buf_append(&list, "/", folder[strlen(folder) - 1] != '/');
-        gm_buf_append(&list, pattern, strlen(pattern));
-    }
-    gm_buf_append(&list, "", 1);
-    char *joined =
-        folder != NULL && list.status == GM_OK ? gm_mem_copy_text((const char *)list.data) : NULL;
-    gm_buf_fini(&list);
-    gm_mem_free(folder);
-    return joined;
-}
-
 static enum gm_status split_choose(struct gm_eval *eval, const char *data,
                                    const struct gm_split_survey *splits, struct gm_error *err)
 {
-    const enum gm_file_use use = splits->of[GM_USE_TEST].count > 0         ? GM_USE_TEST
-                                 : splits->of[GM_USE_VALIDATION].count > 0 ? GM_USE_VALIDATION
-                                                                           : GM_USE_TRAINING;
+    const enum gm_file_use use = gm_data_use_choose(splits);
     const size_t count = splits->of[use].count;
     const char *named = gm_args_value(&eval->call->args, "--split");
     if (splits->tables)
-        return needs_conversion_error(eval, data, err);
+        return gm_data_conversion_ask(eval->call, data, err);
     if (!splits->as_given && count == 0)
         return gm_error_set(err, GM_NOT_FOUND, "%.200s: the folder has no data; name its files",
                             data);
@@ -138,24 +107,22 @@ static enum gm_status split_choose(struct gm_eval *eval, const char *data,
                     : use == GM_USE_TEST ? "test"
                                          : "validation",
                     data, count, gm_text_s(count));
-    eval->pattern = splits->as_given ? gm_mem_copy_text(data)
-                                     : patterns_join(splits->root, splits->of[use].patterns);
+    eval->pattern = splits->as_given ? gm_mem_copy_text(data) : gm_data_pattern_make(splits, use);
     if (!splits->as_given && named == NULL && use == GM_USE_TEST &&
         splits->of[GM_USE_VALIDATION].count > 0)
-        eval->spare_pattern = patterns_join(splits->root, splits->of[GM_USE_VALIDATION].patterns);
+        eval->spare_pattern = gm_data_pattern_make(splits, GM_USE_VALIDATION);
     return eval->pattern != NULL ? GM_OK : gm_error_no_memory(err);
 }
 
 enum gm_status gm_eval_files_choose(struct gm_eval *eval, const char *data, struct gm_error *err)
 {
-    static const char hub_prefix[] = "hf://";
     struct gm_split_survey splits;
     const struct gm_split_choice choice = gm_args_split(&eval->call->args, GM_USE_TEST);
     GM_TRY(gm_args_subset(&eval->call->args, &eval->source.subset, err));
     if (is_pipe(data))
         return pipe_spool(eval, data, err);
-    if (strncmp(data, hub_prefix, strlen(hub_prefix)) == 0)
-        return needs_conversion_error(eval, data, err);
+    if (gm_data_is_on_hub(data))
+        return gm_data_conversion_ask(eval->call, data, err);
     enum gm_status status = gm_splits_survey(data, &choice, &splits, err);
     if (status == GM_OK)
         status = split_choose(eval, data, &splits, err);

@@ -9,6 +9,7 @@
 #include "data/files.h"
 #include "inference/answer_json.h"
 #include "inference/calls.h"
+#include "inference/data_choice.h"
 #include "inference/model.h"
 #include "model/job/job_profile.h"
 #include "model/job/job_source.h"
@@ -471,8 +472,12 @@ static enum gm_status batch_run(struct gm_call *call, struct batch *run, struct 
     if (run->name == NULL || run->prompts_path == NULL)
         return gm_error_set(err, GM_USAGE, "generating needs a model and a file of prompts");
     run->call = call;
+    char *pattern = NULL;
+    GM_TRY(gm_data_prompts_find(call, run->prompts_path, &pattern, err));
+    run->prompts_path = pattern != NULL ? pattern : run->prompts_path;
     run->waiting = json_array();
     const enum gm_status status = batch_generate_and_report(run, err);
+    gm_mem_free(pattern);
     json_decref(run->waiting);
     json_decref(run->columns);
     json_decref(run->variables);

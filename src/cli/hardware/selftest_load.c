@@ -29,7 +29,7 @@ static void device_result_print(const struct gm_load_subject *subject, uint64_t 
                   (json_int_t)subject->product_count, "memory_bytes",
                   (json_int_t)subject->memory_bytes, "seconds", (double)subject->elapsed_ms / 1000,
                   "fault", failed ? json_string(subject->fault.text) : NULL);
-    if (object != NULL && json_dumpf(object, stdout, JSON_COMPACT) == 0)
+    if (object != NULL && json_dumpf(object, stdout, JSON_COMPACT | JSON_ENSURE_ASCII) == 0)
         (void)printf("\n");
     json_decref(object);
 }

@@ -231,7 +231,7 @@ static void data_print_json(json_t *value) /* NOLINT(misc-no-recursion): five le
     const char *key, *gap = "";
     json_t *member;
     if (!json_is_array(value) && !json_is_object(value)) {
-        (void)json_dumpf(value, stdout, JSON_ENCODE_ANY);
+        (void)json_dumpf(value, stdout, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
         return;
     }
     (void)putchar(json_is_array(value) ? '[' : '{');

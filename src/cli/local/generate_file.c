@@ -3,9 +3,13 @@
 #include <string.h>
 
 #include "api/local_options.h"
+#include "base/mem.h"
 #include "base/os/machine.h"
 #include "base/plain_text.h"
+#include "call/json.h"
+#include "cli/fields.h"
 #include "cli/json_print.h"
+#include "cli/local/convert.h"
 #include "cli/local/stoppable.h"
 #include "cli/progress.h"
 #include "inference/answer_json.h"
@@ -15,13 +19,11 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
     if (strcmp(gradmill_record_text(event, "event"), "answer") != 0)
         return false;
     if (!gm_args_has(call->args, "--out")) {
-        /* On a terminal the output is escaped to ASCII, so that generated text cannot control
-           it. */
-        const size_t ascii = gm_terminal_is(stdout) ? JSON_ENSURE_ASCII : 0;
-        if (json_dumpf(json_object_get(event->object, "answer"), stdout,
-                       JSON_COMPACT | JSON_REAL_PRECISION(GM_F32_DIGITS) | ascii) != 0 ||
-            putchar('\n') == EOF || fflush(stdout) != 0)
+        char *line = gm_json_plain_dump(json_object_get(event->object, "answer"),
+                                        JSON_COMPACT | JSON_REAL_PRECISION(GM_F32_DIGITS));
+        if (line == NULL || puts(line) == EOF || fflush(stdout) != 0)
             gradmill_context_cancel(call->context);
+        gm_mem_free(line);
     } else if (gm_terminal_is(stderr)) {
         gm_screen_line("%.0f of %.0f answers, %.0f tokens/s", gradmill_record_number(event, "done"),
                        gradmill_record_number(event, "answers"),
@@ -30,10 +32,29 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
     return true;
 }
 
+/* Converts the prompts into the working directory, as `eval` does, and answers them from there. */
+static enum gm_status converted_prompts_answer(struct gm_cli_call *call)
+{
+    static const char name[] = "prompts=";
+    char option[sizeof name + GM_PATH_MAX] = "prompts=";
+    const char *options[GM_ARGS_VALUES_MAX + 1] = {NULL};
+    struct gm_cli_call again = *call;
+    GM_TRY(gm_cli_dataset_convert(&(struct gm_split_choice){.use = GM_USE_TEST},
+                                  gm_args_value(call->args, "--prompts"), "job.json",
+                                  option + strlen(name), call->err));
+    for (size_t i = 0; call->options[i] != NULL; i++)
+        options[i] = strncmp(call->options[i], name, strlen(name)) == 0 ? option : call->options[i];
+    again.options = options;
+    return gm_cli_call_stoppable(&again, gradmill_generate);
+}
+
 static enum gm_status batch_generate_and_print(struct gm_cli_call *call)
 {
     const char *out = gm_args_value(call->args, "--out");
-    const enum gm_status status = gm_cli_call_stoppable(call, gradmill_generate);
+    enum gm_status status = gm_cli_call_stoppable(call, gradmill_generate);
+    if (status != GM_OK &&
+        gm_field_is_true(gradmill_context_result(call->context), "needs_conversion"))
+        status = converted_prompts_answer(call);
     const gradmill_record *result = gradmill_context_result(call->context);
     if (out != NULL && gm_terminal_is(stderr))
         gm_screen_clear();

@@ -59,13 +59,15 @@ static void privacy_guarantee_print(const struct gm_site_policy *policy,
 {
     char text[GM_SITE_POLICY_TEXT_SIZE], first[GM_TEXT_SIZE_CHARS], last[GM_TEXT_SIZE_CHARS];
     struct gm_error why = {.text = ""};
-    (void)printf("  policy: %s\n", gm_site_policy_text(text, policy));
+    (void)gm_site_policy_text(text, policy);
+    gm_plain_text(text);
+    (void)printf("  policy: %s\n", text);
     if (ledger->count > 0)
-        (void)printf("  spent from %s to %s, as the signed log in %s says\n",
-                     gm_text_from_day(first, ledger->entries[0].unix_s / DAY_S),
-                     gm_text_from_day(last, ledger->entries[ledger->count - 1].unix_s / DAY_S),
-                     ledger->folder);
-    (void)printf("  witness: %s\n", witness_status_text(policy, ledger, &why));
+        gm_plain_print(stdout, "  spent from %s to %s, as the signed log in %s says\n",
+                       gm_text_from_day(first, ledger->entries[0].unix_s / DAY_S),
+                       gm_text_from_day(last, ledger->entries[ledger->count - 1].unix_s / DAY_S),
+                       ledger->folder);
+    gm_plain_print(stdout, "  witness: %s\n", witness_status_text(policy, ledger, &why));
     (void)printf(
         "  Whether or not a given person is in this dataset, the chance of any conclusion\n"
         "  from what has left this site differs by at most a factor of %.2f, plus %g, whoever\n"
@@ -103,8 +105,9 @@ static enum gm_status dataset_print(const struct listing *listing,
                       (json_int_t)steps, "budget_steps", (json_int_t)ledger->budget.steps, "buyers",
                       gm_site_keys_json(policy->buyers, policy->buyer_count)),
             err);
-    (void)printf("%s\n  privacy budget \"%s\": epsilon %.4f of %g is spent, at delta %g\n", card,
-                 policy->budget, epsilon, policy->epsilon, policy->delta);
+    gm_plain_print(stdout, "%s\n", card);
+    gm_plain_print(stdout, "  privacy budget \"%s\": epsilon %.4f of %g is spent, at delta %g\n",
+                   policy->budget, epsilon, policy->epsilon, policy->delta);
     (void)printf("  %llu step%s from this dataset, %llu from all that share the budget; noise %g\n",
                  (unsigned long long)steps, gm_text_s(steps),
                  (unsigned long long)ledger->budget.steps, policy->noise);

@@ -90,7 +90,7 @@ static void ready_print(const gradmill_record *ready, bool json)
         (void)json_object_del(slot, "label");
         (void)json_object_del(slot, "name");
     }
-    if (json && json_dumpf(copy, stdout, JSON_COMPACT) == 0)
+    if (json && json_dumpf(copy, stdout, JSON_COMPACT | JSON_ENSURE_ASCII) == 0)
         (void)printf("\n");
     (void)fflush(stdout);
     json_decref(copy);

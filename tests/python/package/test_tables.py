@@ -193,6 +193,30 @@ def converted(*words):
     return subprocess.check_output([*program, *words, "."], text=True).strip()
 
 
+def test_a_conversion_makes_its_folder():
+    pq.write_table(pa.table({"text": ["a"]}), "a.parquet")
+    program = [STORED.parent / "python/bin/gradmill-convert", "a.parquet", "new/folder"]
+    assert subprocess.check_output(program, text=True).startswith("new/folder/")
+
+
+@pytest.mark.parametrize("prompts", ["tables/test.parquet", "tables", "lines"])
+def test_generate_reads_prompts_wherever_eval_finds_records(base, prompts):
+    """The answers' JSON must also keep control characters from a terminal."""
+    asked = {"train": "a?", "test": "é\x9b\x7f\u202e?"}
+    for folder in ("tables", "lines"):
+        os.mkdir(folder)
+    for split, prompt in asked.items():
+        pq.write_table(pa.table({"prompt": [prompt]}), f"tables/{split}.parquet")
+        pathlib.Path(f"lines/{split}.jsonl").write_text(json.dumps({"prompt": prompt}))
+    words = [os.environ["GM_PROGRAM"], "generate", base, "--prompts", prompts, "--tokens", "1"]
+    environment = os.environ | {"PATH": f"{STORED.parent}/python/bin:{os.environ['PATH']}"}
+    printed = subprocess.check_output(words, env=environment).decode()
+    assert json.loads(printed)["prompt"] == asked["test"]
+    assert printed.strip().isprintable() and "é" in printed
+    subprocess.run([*words, "--out", "answers.jsonl"], env=environment, check=True)
+    assert pathlib.Path("answers.jsonl").read_bytes().decode() == printed
+
+
 def test_only_its_owner_can_read_a_converted_table(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     pq.write_table(pa.table({"text": ["a", "b"]}), "a.parquet")
