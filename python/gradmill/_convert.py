@@ -324,6 +324,7 @@ def convert(
     folder = Path(parent, _folder_name(source, choice))
     try:
         if not (folder / _SOURCE_FILE).is_file():
+            Path(parent).mkdir(parents=True, exist_ok=True)
             with _scratch.folder_in(parent) as work:
                 (work / "whole").mkdir(0o700)
                 _write(source, work / "whole", progress)

@@ -96,8 +96,12 @@ static enum gm_status param_find(const struct gm_model *model, const struct gm_s
     if (entry == NULL && gm_stack_alias(alias, param->name))
         entry = entry_find(model, file, alias);
     if (entry == NULL)
-        return gm_error_set(err, GM_INVALID, "%s: tensor \"%s\" is missing", file->path,
-                            param->name);
+        return gm_error_set(
+            err, GM_INVALID, "%s: tensor \"%s\" is missing%s", file->path, param->name,
+            model->family == &gm_family_exported
+                ? "; a result has only the trained tensors, so to train it further, put them into "
+                  "the PyTorch model with gradmill.load_into, and export that again"
+                : "");
     GM_TRY(gm_weight_open(file, entry, out, err));
     GM_TRY(stack_check(out, param, err));
     if (out->bnb.state == NULL) {

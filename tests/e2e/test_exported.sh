@@ -32,6 +32,7 @@ grep -q 'Less than 0.1 % of the work is beyond the reach of audits' pooled/READM
 cmp pooled/model.safetensors alone-job/model.safetensors || fail "the pool gives another file"
 cmp pooled/config.json export/graph.json || fail "the result lacks its graph"
 grep -q 'Tagger' pooled/README.md || fail "the model card does not name the model"
+ends 3 'is missing.*load_into' "$gradmill" train job.json --set model.weights=pooled/model.safetensors --out second
 ends 4 'has a model already' "$gradmill" submit export/job.json --out export
 ends 4 'has the starting weights' "$gradmill" fetch tagger --out export
 ends 3 'would spoil' "$gradmill" submit "$stored/../regressor/job.json" --set precision=bf16 --dry-run

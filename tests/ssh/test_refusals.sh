@@ -34,6 +34,7 @@ refused 3 'lr' --ssh box --sweep train.optimizer.lr=1e-2,1e30
 ! grep -q Accepted box.log || fail "one of these has logged in"
 
 refused 6 'Connection refused' --ssh "ssh://renter@$ip:2223"
+printf 'Host *\n  LogLevel QUIET\n' >>"$HOME/.ssh/config"
 refused 7 'Permission denied' --ssh "ssh://stranger@$ip:2222"
 [ "$(grep -c 'Permission denied' last.log)" = 1 ] || fail "ssh's refusal is shown, and would overwrite its next prompt"
 

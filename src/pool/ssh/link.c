@@ -172,6 +172,7 @@ static const char *const master_options[] = {
     "SetEnv=GRADMILL_SSH=1",
     "PermitLocalCommand=no",
     "RemoteCommand=none",
+    "LogLevel=INFO", /* The reason for a failed login is read from what ssh prints. */
     "ConnectTimeout=30",
     "ServerAliveInterval=5", /* a half-open connection ends after 20 s */
     "ServerAliveCountMax=3",
