@@ -141,7 +141,7 @@ def _special_tokens_read(folder: Path, file: Record, size: int, pieces: bool) ->
 def _stop_tokens_name(special: gguf.SpecialVocab, folder: Path, tokens: list[_Token]) -> None:
     """Names the further tokens at which generation stops, of which GGUF has room for two.
 
-    Those of the chat template come first, since one of them ends a turn.
+    The chat template's marks come first, since one of them ends a turn.
     """
     named, template = special.special_token_ids, str(special.chat_template)
     listed = json_read(folder / "generation_config.json").get("eos_token_id")
@@ -151,7 +151,8 @@ def _stop_tokens_name(special: gguf.SpecialVocab, folder: Path, tokens: list[_To
         for stop in (listed if isinstance(listed, list) else [listed])
         if isinstance(stop, int) and 0 <= stop < len(tokens) and stop not in known
     ]
-    ordered = sorted(reversed(stops), key=lambda stop: tokens[stop].text not in template)
+    marks = {i for i in stops if tokens[i].kind != TokenType.NORMAL and tokens[i].text in template}
+    ordered = sorted(stops, key=lambda stop: (stop not in marks, -stops.index(stop)))
     free = [kind for kind in ("eot", "eom") if kind not in named]
     named.update(zip(free, ordered))
 

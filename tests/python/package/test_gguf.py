@@ -73,6 +73,7 @@ def test_the_file_names_every_token_that_ends_an_answer(base):
     end, turn = ids["<|im_end|>"], ids["<|im_start|>"]
     stops = json.dumps({"eos_token_id": [end, turn, 200]})
     pathlib.Path("model/generation_config.json").write_text(stops)
+    pathlib.Path("model/chat_template.jinja").write_text("{{ messages[0].content }}<|im_start|>")
     gradmill.merge("model", gguf=True)
     fields = gguf.GGUFReader("model/model.gguf").fields
     named = [fields[f"tokenizer.ggml.{kind}_token_id"].contents() for kind in ("eos", "eot", "eom")]
