@@ -220,7 +220,7 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
             continue;
         if (least_bytes == UINT64_MAX && gm_broker_unpaid_declined(broker, job, request))
             snprintf(out, GM_WIRE_TEXT_MAX,
-                     "no paid task is ready; there is unpaid work, which --paid-only declines");
+                     "no paid task is ready; there is unpaid work, which needs --no-paid-only");
         else if (least_bytes == UINT64_MAX && job->segments.chosen && !trusted &&
                  !gm_broker_segment_fits(broker, job, request))
             segment_misfit_reason(broker, request, job, out);
