@@ -79,7 +79,21 @@ rm pool/state.db*
 refused 4 'key of another pool' broker restore backup pool
 cmp backup/broker.key earlier/broker.key || fail "a new pool has replaced the saved key"
 
-broker_start
+broker_start --open
 cp -p broker.key broker
 "$gradmill" broker backup broker plain >/dev/null || fail "an ordinary broker has no backup"
 [ ! -e plain/broker.key ] || fail "an ordinary broker's key is in its backup"
+finish TERM broker
+
+# Where every user can read every file, the state is saved, but no key.
+mkdir disk shared
+bindfs -f -p a+rwx --chmod-ignore disk shared &
+echo $! >bindfs.pid
+until_true eval 'mountpoint -q shared || ! runs bindfs'
+runs bindfs || exit 77
+mounted=$dir/shared
+up --dir pool
+refused 7 'lets other users read' broker backup pool shared/backup
+[ -s disk/backup/state.db ] || fail "the state is not saved"
+[ -z "$(find disk -name 'broker.key*' -o -name 'up.json*')" ] || fail "others can read the pool's secrets"
+finish TERM up
