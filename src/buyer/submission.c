@@ -127,15 +127,15 @@ bool gm_submission_matches_job(const char *folder, const struct gm_hash *recipe,
     return is_of;
 }
 
-uint64_t gm_submission_version_find(const char *folder)
+struct gm_job_rules gm_submission_rules_find(const char *folder)
 {
     if (folder == NULL || !gm_pretrained_has(folder, submission_name))
-        return 0;
+        return (struct gm_job_rules){0};
     struct gm_json *settings = gm_json_find(folder, settings_name);
-    const uint64_t version = gm_job_recorded_version(
-        settings != NULL ? json_object_get(settings->root, "version") : NULL);
+    const struct gm_job_rules rules =
+        gm_job_recorded_rules(settings != NULL ? settings->root : NULL, "");
     gm_json_free(settings);
-    return version;
+    return rules;
 }
 
 static bool job_runs(const struct gm_submission *submission)

@@ -29,9 +29,9 @@ enum gm_status gm_submission_open(struct gm_submission *submission, const char *
    id. */
 bool gm_submission_matches_job(const char *folder, const struct gm_hash *recipe,
                                const uint8_t *job);
-/* Returns the version of the job that was submitted from `folder`, or 0 if there is none or
+/* Returns the rules of the job that was submitted from `folder`, or zeros if there is none or
    `folder` is NULL. */
-uint64_t gm_submission_version_find(const char *folder);
+struct gm_job_rules gm_submission_rules_find(const char *folder);
 /* Renames another job's submission files to *.old, since the folder now has this job's weights. */
 enum gm_status gm_submission_other_move_aside(struct gm_call *call, const char *folder,
                                               const uint8_t job[static GM_ID_BYTES],

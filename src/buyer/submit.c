@@ -63,7 +63,7 @@ static enum gm_status job_quote(struct gm_buyer *buyer, const struct gm_job_sour
 
 struct submission {
     struct gm_buyer *buyer;
-    const struct gm_market_budget *budget;
+    struct gm_market_budget *budget;
     struct gm_market_sent *sent;
     bool awaited; /* The folder --out is ready for the weights, which the caller has to fetch. */
     /* The folder may belong to this same job, with its prompts parsed as an earlier release did. */
@@ -131,25 +131,35 @@ static enum gm_status source_send(struct submission *s, struct gm_job_source *so
     return gm_market_compose(market, source, false, composed_job_send, s, err);
 }
 
-/* Sends the job. A broker refuses a repeated --id with another recipe, and the first submit may
-   have left no record of its version, so the job is then offered with the version of such a run. */
+static bool job_is_rejected(enum gm_status status)
+{
+    return status == GM_EXISTS || status == GM_INVALID || status == GM_UNSUPPORTED ||
+           status == GM_LIMIT;
+}
+
+/* Sends the job. The first submit of a repeated --id may have left no record of its rules, so a job
+   that is refused is then offered by those of earlier releases, but only as a repetition. */
 static enum gm_status job_file_send(struct submission *s, struct gm_job_source *source,
                                     struct gm_error *err)
 {
     const enum gm_status status = source_send(s, source, err);
-    if (status != GM_EXISTS || s->budget->id == NULL || source->default_version != 0 ||
-        !gm_job_source_lacks_version(source))
+    const bool unread = status == GM_INVALID && !gm_args_has(&s->buyer->call->args, "--out");
+    if ((status != GM_EXISTS && !unread) || s->budget->id == NULL || source->rules.version != 0)
         return status;
-    struct gm_job_source unrecorded = *source;
-    struct gm_error why;
-    unrecorded.default_version = gm_job_recorded_version(NULL);
-    const enum gm_status again = source_send(s, &unrecorded, &why);
-    if (again == GM_EXISTS || again == GM_INVALID || again == GM_UNSUPPORTED || again == GM_LIMIT)
-        return status;
-    *source = unrecorded;
-    if (again != GM_OK)
-        *err = why;
-    return again;
+    struct gm_job_source earlier = *source;
+    while (gm_job_source_step_back(&earlier)) {
+        struct gm_error why;
+        s->budget->only_repeats = unread;
+        const enum gm_status again = source_send(s, &earlier, &why);
+        s->budget->only_repeats = false;
+        if (job_is_rejected(again) || (again != GM_OK && unread))
+            continue;
+        *source = earlier;
+        if (again != GM_OK)
+            *err = why;
+        return again;
+    }
+    return status;
 }
 
 enum gm_status gm_buyer_job_submit(struct gm_buyer *buyer, struct gm_error *err)
@@ -162,7 +172,7 @@ enum gm_status gm_buyer_job_submit(struct gm_buyer *buyer, struct gm_error *err)
     struct gm_market_sent sent = {.needs_credits = false};
     struct submission submission = {buyer, &limits.budget, &sent, false, false};
     source.has_rewards = source.feeds = true;
-    source.default_version = gm_submission_version_find(gm_args_value(args, "--out"));
+    source.rules = gm_submission_rules_find(gm_args_value(args, "--out"));
     source.uncorrected_prompts = gm_reward_folder_is_uncorrected(gm_args_value(args, "--out"));
     if ((state != NULL) == (buyer->operand != NULL))
         return gm_error_set(err, GM_USAGE, "give either a job file or --state DIR");

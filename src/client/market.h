@@ -93,6 +93,7 @@ struct gm_market_budget {
     bool any_worker;                 /* the buyer gave --workers any (client/consent.h) */
     bool members_only;               /* as in GM_MESSAGE_SUBMIT; gm_market_send sets it */
     const char *id;                  /* the name of the request (order.h); NULL: one is drawn */
+    bool only_repeats; /* A job is refused with GM_EXISTS unless the broker knows `id` already. */
 };
 
 /* How many devices at a broker compute which profile on their tensor cores. */

@@ -357,6 +357,8 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
         market->tell(market->tell_ctx,
                      GM_WARNING "--pay has no effect on a job that can be verified");
     GM_TRY(gm_order_begin(market, &order, err));
+    if (budget->only_repeats && !order.repeated)
+        return gm_error_set(err, GM_EXISTS, "no job was submitted under this id");
     GM_TRY(readers_settle(market, &quoted.terms, &composed->recipe, &order, budget, err));
     *sent = (struct gm_market_sent){
         .profile = composed->recipe.profile,

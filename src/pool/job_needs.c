@@ -260,8 +260,7 @@ enum gm_status gm_run_needs_find(struct gm_call *call, const char *job_path,
     shared.has_rewards = shared.feeds = shared.lengths_only = true;
     const char *folder = gm_args_given(&call->args, "--out");
     const bool is_sweep = gm_args_has(&call->args, "--sweep");
-    shared.default_version =
-        is_sweep ? gm_sweep_default_version(folder) : gm_submission_version_find(folder);
+    shared.rules = is_sweep ? gm_sweep_rules_find(folder) : gm_submission_rules_find(folder);
     out->count = 1;
     if (!is_sweep)
         return job_measure(call, &shared, &out->jobs[0], err);

@@ -61,7 +61,7 @@ enum gm_status gm_pool_sweep_check(struct gm_call *call, const char *job_path, c
 {
     struct gm_job_source shared = gm_args_job(&call->args, job_path);
     json_t *jobs;
-    shared.default_version = gm_sweep_default_version(out);
+    shared.rules = gm_sweep_rules_find(out);
     shared.has_rewards = shared.feeds = true;
     GM_TRY(gm_sweep_grid_read(&call->args, &jobs, err));
     enum gm_status status = gm_sweep_record_read(out, jobs, err);

@@ -7,7 +7,6 @@
 
 #include "base/mem.h"
 #include "base/os/path.h"
-#include "model/job/job_source.h"
 #include "text/unicode.h"
 
 /* Returns the file's first answer, or NULL. */
@@ -38,13 +37,13 @@ bool gm_reward_file_is_old_format(const char *path)
     return gm_reward_file_lacks(path, "version");
 }
 
-uint64_t gm_reward_file_job_version(const char *path)
+struct gm_job_rules gm_reward_file_job_rules(const char *path)
 {
     json_t *line = first_line_read(path);
-    const uint64_t version =
-        line != NULL ? gm_job_recorded_version(json_object_get(line, "job_version")) : 0;
+    const struct gm_job_rules rules =
+        line != NULL ? gm_job_recorded_rules(line, "job_") : (struct gm_job_rules){0};
     json_decref(line);
-    return version;
+    return rules;
 }
 
 float gm_mean_value(struct gm_mean mean)

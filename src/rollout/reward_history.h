@@ -11,6 +11,7 @@
 #include <jansson.h>
 
 #include "base/bytes.h"
+#include "model/job/job_source.h"
 
 enum {
     /* Lines without a "version" read their prompts by the rules GM_PROMPTS_UNCORRECTED. */
@@ -25,8 +26,8 @@ enum {
 bool gm_reward_file_is_old_format(const char *path);
 /* Returns whether this rollouts.jsonl has answers, and the first lacks the field. */
 bool gm_reward_file_lacks(const char *path, const char *field);
-/* Returns the version of the job that wrote this rollouts.jsonl, or 0 if it has no answers. */
-uint64_t gm_reward_file_job_version(const char *path);
+/* Returns the rules of the run that wrote this rollouts.jsonl, or zeros if it has no answers. */
+struct gm_job_rules gm_reward_file_job_rules(const char *path);
 
 struct gm_mean {
     double sum;

@@ -336,7 +336,7 @@ enum gm_status gm_sweep_run_locally(struct gm_call *call, const char *job_path,
     sweep->checked = json_object();
     sweep->folder = gm_args_has(&call->args, "--out") ? gm_args_value(&call->args, "--out") : "";
     sweep->shared = gm_args_job(&call->args, job_path);
-    sweep->shared.default_version = gm_sweep_default_version(sweep->folder);
+    sweep->shared.rules = gm_sweep_rules_find(sweep->folder);
     sweep->shared.has_rewards = true;
     const enum gm_status status = sweep_command_run(sweep, err);
     json_decref(sweep->records);

@@ -187,24 +187,27 @@ enum gm_status gm_sweep_record_read(const char *folder, json_t *jobs, struct gm_
     return status;
 }
 
-uint64_t gm_sweep_default_version(const char *folder)
+struct gm_job_rules gm_sweep_rules_find(const char *folder)
 {
     json_error_t why;
     json_t *record = NULL;
     char *path = folder != NULL && folder[0] != '\0' ? gm_path_join(folder, record_name) : NULL;
-    const uint64_t version =
+    const struct gm_job_rules rules =
         path != NULL && record_parse(path, &record, &why, NULL) == GM_OK
-            ? gm_job_recorded_version(json_object_get(record, "default_job_version"))
-            : gm_job_version_latest;
+            ? gm_job_recorded_rules(record, "default_job_")
+            : (struct gm_job_rules){.version = gm_job_version_latest};
     json_decref(record);
     gm_mem_free(path);
-    return version;
+    return rules;
 }
 
 enum gm_status gm_sweep_record_write(const char *folder, json_t *jobs, struct gm_error *err)
 {
-    json_t *record = json_pack("{s:i, s:I, s:O}", "version", RECORD_VERSION, "default_job_version",
-                               (json_int_t)gm_sweep_default_version(folder), "jobs", jobs);
+    const struct gm_job_rules rules = gm_sweep_rules_find(folder);
+    json_t *record =
+        json_pack("{s:i, s:I, s:o*, s:O}", "version", RECORD_VERSION, "default_job_version",
+                  (json_int_t)rules.version, "default_job_allow",
+                  rules.allows_all ? NULL : json_array(), "jobs", jobs);
     char *text = json_dumps(record, JSON_COMPACT), *path = gm_path_join(folder, record_name);
     const enum gm_status status =
         text != NULL && path != NULL

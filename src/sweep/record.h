@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "call/context.h"
+#include "model/job/job_source.h"
 
 /* Returns the string field `name` of a job's record, or "" if it has none. */
 const char *gm_sweep_job_field_text(json_t *job, const char *name);
@@ -33,9 +34,9 @@ enum gm_status gm_sweep_outcome(json_t *jobs, struct gm_error *err) GM_MUST_USE;
    subfolder or is being trained there. Returns GM_EXISTS if such a job belongs to another grid. */
 enum gm_status gm_sweep_record_read(const char *folder, json_t *jobs,
                                     struct gm_error *err) GM_MUST_USE;
-/* Returns the version of those jobs of the sweep that name none. The first record fixes it, also
-   for jobs that begin later, so that all can be compared. `folder` may be NULL. */
-uint64_t gm_sweep_default_version(const char *folder);
+/* Returns the rules of the sweep's jobs. The first record fixes them, also for jobs that begin
+   later, so that all can be compared. `folder` may be NULL. */
+struct gm_job_rules gm_sweep_rules_find(const char *folder);
 enum gm_status gm_sweep_record_write(const char *folder, json_t *jobs,
                                      struct gm_error *err) GM_MUST_USE;
 

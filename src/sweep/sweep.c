@@ -542,7 +542,7 @@ enum gm_status gm_sweep_run(struct gm_buyer *buyer, struct gm_error *err)
     sweep->buyer = buyer;
     sweep->folder = gm_args_value(args, "--out");
     sweep->source = gm_args_job(args, buyer->operand);
-    sweep->source.default_version = gm_sweep_default_version(sweep->folder);
+    sweep->source.rules = gm_sweep_rules_find(sweep->folder);
     sweep->source.has_rewards = sweep->source.feeds = true;
     sweep->tell = buyer->market.tell;
     sweep->tell_ctx = buyer->market.tell_ctx;

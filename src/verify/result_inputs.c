@@ -153,13 +153,13 @@ static enum gm_status job_source_make(struct gm_result_check *check, struct gm_e
     check->job_path = gm_path_join(check->folder, "provenance.json/job");
     json_decref(job);
     GM_TRY(status);
-    check->source = (struct gm_job_source){
-        .path = check->job_path,
-        .text = check->job_text,
-        .default_version = gm_job_recorded_version(json_object_get(check->record.job, "version")),
-        .as_released = check->record.as_released,
-        .has_rewards = true,
-        .thread_count = gm_args_job(&check->call->args, NULL).thread_count};
+    check->source =
+        (struct gm_job_source){.path = check->job_path,
+                               .text = check->job_text,
+                               .rules = gm_job_recorded_rules(check->record.job, ""),
+                               .as_released = check->record.as_released,
+                               .has_rewards = true,
+                               .thread_count = gm_args_job(&check->call->args, NULL).thread_count};
     return check->job_text != NULL && check->job_path != NULL ? GM_OK : gm_error_no_memory(err);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "model/adapter.h"
 #include "model/config_file.h"
 #include "model/families/exported.h"
@@ -97,6 +98,26 @@ static enum gm_status verify_parse(struct gm_job *job, const json_t *object, str
                         err);
 }
 
+/* Parses "allow", which is a list of names or a single one. After gm_job_rules_add, only the job of
+   a run that began before the checks lacks the field. */
+static enum gm_status allow_parse(struct gm_job *job, const json_t *value, struct gm_error *err)
+{
+    job->allowed = value == NULL ? GM_CHECKS_ALL : 0;
+    for (size_t i = 0; i < (json_is_array(value) ? json_array_size(value) : value != NULL); i++) {
+        const char *name =
+            json_string_value(json_is_array(value) ? json_array_get(value, i) : value);
+        char names[GM_ERROR_TEXT_SIZE] = "";
+        uint32_t check = 1;
+        for (; check < GM_CHECKS_ALL && (name == NULL || strcmp(name, gm_check_name(check)) != 0);
+             check <<= 1)
+            gm_text_append(names, sizeof names, "%s%s", check > 1 ? "|" : "", gm_check_name(check));
+        if (check > GM_CHECKS_ALL)
+            return gm_json_fail(job->doc, "allow", GM_INVALID, err, "expected a list of %s", names);
+        job->allowed |= check;
+    }
+    return GM_OK;
+}
+
 bool gm_job_has_twins(const struct gm_job *job)
 {
     return gm_profile_is_exact(job->profile) &&
@@ -107,6 +128,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
 {
     struct gm_field fields[] = {
         GM_IGNORED("$schema"),
+        GM_IGNORED("allow"),
         GM_JOB_TEXT(name, struct parts, true),
         GM_COUNT(version, struct parts, false, 1, gm_job_version_latest),
         GM_JOB_TEXT(chat_template, struct parts, false),
@@ -132,7 +154,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
         (struct gm_optimizer_config){.beta1 = 0.9, .beta2 = 0.999, .eps = 1e-8};
     job->verify = (struct gm_job_verify){.replay = 0.05, .replicate = 0.01};
     struct parts parts = {.given = {GM_JOB_PRECISION_ABSENT, GM_PROFILE_EXACT, NULL}};
-    GM_TRY(gm_job_version_add(&job->source, job->doc, err));
+    GM_TRY(gm_job_rules_add(&job->source, job->doc, err));
     GM_TRY(gm_job_precision_check(job->doc, err));
     GM_TRY(gm_job_hints_check(job->doc, err));
     if (json_is_object(json_object_get(job->doc->root, "profile")))
@@ -141,6 +163,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
                               .kind = GM_FIELD_NODE,
                               .offset = offsetof(struct parts, given.shares)};
     GM_TRY(gm_json_read(job->doc, job->doc->root, "", fields, GM_FIELD_COUNT(fields), &parts, err));
+    GM_TRY(allow_parse(job, json_object_get(job->doc->root, "allow"), err));
     job->version = parts.version;
     job->traits = gm_job_traits_get(parts.version);
     job->name = parts.name;

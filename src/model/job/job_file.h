@@ -3,6 +3,7 @@
 #ifndef GM_MODEL_JOB_FILE_H
 #define GM_MODEL_JOB_FILE_H
 
+#include "base/input/checks.h"
 #include "base/warnings.h"
 #include "core/profile.h"
 #include "model/job/job_data.h"
@@ -105,6 +106,7 @@ struct gm_job {
     bool tokenizer_from; /* that adapter has a tokenizer of its own, which the job uses */
     uint64_t version;    /* This number is only reported; `traits` says what it means. */
     const struct gm_job_traits *traits;
+    uint32_t allowed; /* These checks (enum gm_check) are off. */
     const char *name;
     const char *chat_template; /* a path; NULL: the base's own */
     struct gm_job_model model;

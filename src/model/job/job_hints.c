@@ -12,6 +12,7 @@ static const struct hint {
     const char *advice; /* The advice may be NULL only if `place` is not. */
 } hints[] = {
     {" objective ", "objective", NULL},
+    {" allow ", "allow", NULL},
     {" chat_template chat_template_path ", "chat_template", NULL},
     {" chat_template_kwargs ", "data.chat_template_kwargs", NULL},
     {" enable_thinking ", "data.chat_template_kwargs", "It is {\"enable_thinking\": false}."},

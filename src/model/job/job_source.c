@@ -1,5 +1,6 @@
 #include "model/job/job_source.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "model/job/job_paths.h"
@@ -86,9 +87,9 @@ enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_
     return status;
 }
 
-/* ---- the version ---- */
+/* ---- the rules ---- */
 
-bool gm_job_source_lacks_version(const struct gm_job_source *source)
+static bool source_lacks_version(const struct gm_job_source *source)
 {
     struct gm_json *doc;
     if (gm_job_source_load(source, &doc, NULL) != GM_OK)
@@ -98,13 +99,29 @@ bool gm_job_source_lacks_version(const struct gm_job_source *source)
     return lacks;
 }
 
-enum gm_status gm_job_version_add(const struct gm_job_source *source, struct gm_json *doc,
-                                  struct gm_error *err)
+bool gm_job_source_step_back(struct gm_job_source *source)
 {
+    if (!source->rules.allows_all)
+        source->rules.allows_all = true;
+    else if (source->rules.version == 0 && source_lacks_version(source))
+        source->rules = gm_job_recorded_rules(NULL, "");
+    else
+        return false;
+    return true;
+}
+
+enum gm_status gm_job_rules_add(const struct gm_job_source *source, struct gm_json *doc,
+                                struct gm_error *err)
+{
+    if (source->rules.allows_all || source->as_released || source->uncorrected_prompts)
+        (void)json_object_del(doc->root, "allow");
+    else if (json_object_get(doc->root, "allow") == NULL &&
+             json_object_set_new(doc->root, "allow", json_array()) != 0)
+        return gm_error_no_memory(err);
     if (json_object_get(doc->root, "version") != NULL)
         return GM_OK;
     const uint64_t version =
-        source->default_version != 0 ? source->default_version : gm_job_version_latest;
+        source->rules.version != 0 ? source->rules.version : gm_job_version_latest;
     json_t *root = json_pack("{s:I}", "version", (json_int_t)version);
     if (json_object_update(root, doc->root) != 0) {
         json_decref(root);
@@ -119,6 +136,15 @@ uint64_t gm_job_recorded_version(const json_t *stated)
 {
     const json_int_t version = json_integer_value(stated);
     return version > 0 ? (uint64_t)version : 1;
+}
+
+struct gm_job_rules gm_job_recorded_rules(const json_t *record, const char *prefix)
+{
+    char version[32], allow[32];
+    (void)snprintf(version, sizeof version, "%sversion", prefix);
+    (void)snprintf(allow, sizeof allow, "%sallow", prefix);
+    return (struct gm_job_rules){gm_job_recorded_version(json_object_get(record, version)),
+                                 json_object_get(record, allow) == NULL};
 }
 
 void gm_job_recorded_version_add(json_t *recorded)

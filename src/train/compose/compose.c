@@ -351,17 +351,17 @@ static void changes_apply(struct gm_job *job, const struct gm_compose_changes *c
     job->model.quantize = changes->quantize != NULL ? changes->quantize : job->model.quantize;
 }
 
-/* Opens the job. One that repeats a GRPO record has that record's version by default. */
+/* Opens the job. One that repeats a GRPO record has that record's rules. */
 static enum gm_status job_open(struct gm_job_source source, struct gm_job **out,
                                struct gm_error *err)
 {
     GM_TRY(gm_job_open(&source, out, err));
-    if ((*out)->grpo.record == NULL || source.default_version != 0)
+    if ((*out)->grpo.record == NULL || source.rules.version != 0)
         return GM_OK;
     char *record = gm_job_path(*out, (*out)->grpo.record);
-    source.default_version = gm_reward_file_job_version(record);
+    source.rules = gm_reward_file_job_rules(record);
     gm_mem_free(record);
-    if (source.default_version == 0 || source.default_version == (*out)->version)
+    if (source.rules.version == 0)
         return GM_OK;
     gm_job_free(*out);
     return gm_job_open(&source, out, err);

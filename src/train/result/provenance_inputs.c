@@ -180,7 +180,7 @@ enum gm_status gm_origin_record_make(const struct gm_job *job, const atomic_bool
     source.text = job->doc->text;
     GM_TRY(gm_job_source_load(&source, &written, err));
     (void)json_object_del(written->root, "$schema");
-    const bool is_whole = gm_job_version_add(&source, written, NULL) == GM_OK &&
+    const bool is_whole = gm_job_rules_add(&source, written, NULL) == GM_OK &&
                           (job->objective != GM_OBJECTIVE_GRPO || rewards_file_set(written->root));
     json_t *origin = json_pack("{s:O, s:[], s:b, s:s*}", "job", written->root, "inputs",
                                "as_released", source.as_released, "commit",

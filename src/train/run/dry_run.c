@@ -385,6 +385,6 @@ enum gm_status gm_dry_run(struct gm_call *call, const struct gm_job_source *job,
     struct gm_job_source source = *job;
     if ((gm_args_has(&call->args, "--resume") || gm_deadline_is_given(&call->args)) &&
         gm_args_has(&call->args, "--out"))
-        source.default_version = gm_resume_version_find(gm_args_value(&call->args, "--out"));
+        source.rules = gm_resume_rules_find(gm_args_value(&call->args, "--out"));
     return gm_job_outline_visit(call, &source, outline_report, call, err);
 }

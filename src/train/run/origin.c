@@ -162,17 +162,17 @@ static enum gm_status source_recipe_check(struct gm_call *call, const struct gm_
     return status;
 }
 
-static enum gm_status source_match(struct gm_call *call, struct gm_job_source source,
-                                   const struct gm_hash *recipe, json_t **origin,
-                                   struct gm_error *err)
+static enum gm_status earlier_source_match(struct gm_call *call, struct gm_job_source source,
+                                           const struct gm_hash *recipe, json_t **origin,
+                                           struct gm_error *err)
 {
     bool fed = false;
     const enum gm_status status = source_recipe_check(call, &source, recipe, origin, &fed, err);
-    /* If the recipe differs, retry the way earlier releases read the files. For a GRPO or
+    /* If the recipe differs, retry the way the earliest releases read the files. For a GRPO or
        generation job, they differed only in its prompts and answers. */
     source.uncorrected_prompts = fed;
     source.as_released = !fed;
-    if (status == GM_OK || source_recipe_check(call, &source, recipe, origin, &fed, NULL) != GM_OK)
+    if (status != GM_OK && source_recipe_check(call, &source, recipe, origin, &fed, NULL) != GM_OK)
         return status;
     gm_call_log(call, GM_LOG_WARN,
                 "this is the job as an earlier release read its files, without the "
@@ -185,10 +185,13 @@ enum gm_status gm_origin_match(struct gm_call *call, const struct gm_hash *recip
 {
     struct gm_job_source source = gm_args_job(&call->args, gm_args_value(&call->args, "--job"));
     source.has_rewards = source.feeds = true;
-    const enum gm_status status = source_match(call, source, recipe, origin, err);
-    if (status == GM_OK || status == GM_CANCELLED || !gm_job_source_lacks_version(&source))
-        return status;
-    /* A broker keeps no job file, so only the recipe can show which version the job had. */
-    source.default_version = gm_job_recorded_version(NULL);
-    return source_match(call, source, recipe, origin, NULL) == GM_OK ? GM_OK : status;
+    enum gm_status status = source_recipe_check(call, &source, recipe, origin, &(bool){0}, err);
+    /* A broker keeps no job file, so only the recipe can show which rules the job had. */
+    while (status != GM_OK && status != GM_CANCELLED && gm_job_source_step_back(&source)) {
+        if (source.rules.version == 0)
+            status = earlier_source_match(call, source, recipe, origin, err);
+        else if (earlier_source_match(call, source, recipe, origin, NULL) == GM_OK)
+            return GM_OK;
+    }
+    return status;
 }

@@ -38,23 +38,23 @@ enum gm_status gm_resume_folder_open(struct gm_args *args, const char *out, bool
                : GM_OK;
 }
 
-uint64_t gm_resume_version_find(const char *out)
+struct gm_job_rules gm_resume_rules_find(const char *out)
 {
     struct gm_result_job result;
     struct gm_json *run = gm_json_find(out, "state/run.json");
-    uint64_t version;
+    struct gm_job_rules rules;
     if (gm_finished_run_exists(out)) {
         gm_result_job_read(out, &result);
-        version = gm_job_recorded_version(json_object_get(result.job, "version"));
+        rules = gm_job_recorded_rules(result.job, "");
         gm_result_job_fini(&result);
     } else if (run != NULL || gm_pretrained_has(out, "state/checkpoint.cbor")) {
         const json_t *job = run != NULL ? json_object_get(run->root, "job") : NULL;
-        version = gm_job_recorded_version(json_object_get(job, "version"));
+        rules = gm_job_recorded_rules(job, "");
     } else {
-        version = gm_reward_folder_job_version(out);
+        rules = gm_reward_folder_job_rules(out);
     }
     gm_json_free(run);
-    return version;
+    return rules;
 }
 
 struct gm_job_source gm_resume_job_source_adjust(const struct gm_args *args,
@@ -62,8 +62,8 @@ struct gm_job_source gm_resume_job_source_adjust(const struct gm_args *args,
                                                  struct gm_job_source source)
 {
     const bool resumes = gm_args_has(args, "--resume");
-    const uint64_t begun = resumes ? gm_resume_version_find(dir->path) : 0;
-    source.default_version = begun != 0 ? begun : source.default_version;
+    const struct gm_job_rules begun = resumes ? gm_resume_rules_find(dir->path) : source.rules;
+    source.rules = begun.version != 0 ? begun : source.rules;
     source.as_released =
         resumes && gm_path_exists(dir->checkpoint) && !gm_pretrained_has(dir->state, run_file);
     source.uncorrected_prompts = resumes && gm_reward_folder_is_uncorrected(dir->path);

@@ -23,8 +23,8 @@ enum gm_status gm_train_no_ssh_run_check(const char *out, struct gm_error *err) 
    run has begun there, and a finished run is left for the caller to check (finished.h). */
 enum gm_status gm_resume_folder_open(struct gm_args *args, const char *out, bool continues,
                                      struct gm_outdir *dir, struct gm_error *err) GM_MUST_USE;
-/* Returns the job version of the stopped or finished run in the folder, or 0 if it has none. */
-uint64_t gm_resume_version_find(const char *out);
+/* Returns the rules of the stopped or finished run in the folder, or zeros if it has none. */
+struct gm_job_rules gm_resume_rules_find(const char *out);
 /* Returns `source` with the version of the run that the call resumes, and the rules by which that
    read its files. A checkpoint without run.json is from an earlier release, so the resumed run
    reads the files as that release did. */

@@ -34,10 +34,10 @@ bool gm_reward_folder_is_uncorrected(const char *folder)
     return uncorrected;
 }
 
-uint64_t gm_reward_folder_job_version(const char *folder)
+struct gm_job_rules gm_reward_folder_job_rules(const char *folder)
 {
     char *path = gm_private_file_path(folder, gm_rewards_file);
-    const uint64_t version = gm_reward_file_job_version(path);
+    const struct gm_job_rules rules = gm_reward_file_job_rules(path);
     gm_mem_free(path);
-    return version;
+    return rules;
 }

@@ -32,6 +32,12 @@ static bool run_keeps_record(const struct gm_reward_source *source)
     return source->composed->recipe.fed || gm_args_has(&source->call->args, "--resume");
 }
 
+static bool records_lack(const struct gm_reward_source *source, const char *field)
+{
+    return gm_reward_file_lacks(source->paths[GIVEN], field) ||
+           (run_keeps_record(source) && gm_reward_file_lacks(source->paths[OWN], field));
+}
+
 struct gm_best gm_reward_best_read(const char *folder)
 {
     struct gm_json *note = gm_json_find(folder, "best/checkpoint.json");
@@ -109,9 +115,8 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
     GM_TRY(gm_reward_weights_check(call, composed->job, err));
     if (record != NULL)
         GM_TRY(gm_json_lines_open(&source->given, source->paths[GIVEN], NULL, err));
-    source->omits_job_version =
-        gm_reward_file_lacks(source->paths[GIVEN], "job_version") ||
-        (run_keeps_record(source) && gm_reward_file_lacks(source->paths[OWN], "job_version"));
+    source->omits_job_version = records_lack(source, "job_version");
+    source->omits_job_allow = records_lack(source, "job_allow");
     if (gm_path_size_bytes(source->paths[OWN]) == 0)
         return new_record_place(source, err);
     if (record != NULL && gm_path_is_same(source->paths[GIVEN], source->paths[OWN]))
@@ -163,11 +168,13 @@ static json_t *line_make(const struct gm_reward_source *source, struct gm_rollou
     const bool held = batch.validation > 0;
     const bool versioned = prompts->read.rules != GM_PROMPTS_UNCORRECTED;
     json_t *line = json_pack(
-        "{s:I, s:o*, s:o*, s:o*, s:I, s:o, s:s, s:o}", "step",
+        "{s:I, s:o*, s:o*, s:o*, s:O*, s:I, s:o, s:s, s:o}", "step",
         (json_int_t)gm_rollout_batch_step(batch), "validation",
         held ? json_integer(batch.validation) : NULL, "version",
         versioned ? json_integer(GM_RECORD_VERSION) : NULL, "job_version",
         source->omits_job_version ? NULL : json_integer((json_int_t)source->composed->job->version),
+        "job_allow",
+        source->omits_job_allow ? NULL : json_object_get(source->composed->job->doc->root, "allow"),
         "index", (json_int_t)(rollout->index - (held ? prompts->validation_first : 0)),
         "completion",
         episodes != NULL

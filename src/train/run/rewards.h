@@ -35,9 +35,9 @@ struct gm_reward_source {
     struct gm_reward_history history; /* the rewards in `own` before `next_place` */
     bool continues;                   /* This run's record already had lines when it was opened. */
     bool has_gap;                     /* `own` lacks earlier answers, and the user was warned. */
-    /* The record that this run repeats or continues states no job version, and its lines keep
+    /* The record that this run repeats or continues lacks such a field, and its lines keep
        that form. */
-    bool omits_job_version;
+    bool omits_job_version, omits_job_allow;
 };
 
 /* Opens the source, and fails if the run could not get rewards or would destroy a record. It only
@@ -57,8 +57,8 @@ bool gm_reward_record_exists(const char *folder);
 /* Returns whether the folder's rollouts.jsonl was written under the faulty prompt rules of earlier
    releases (GM_PROMPTS_UNCORRECTED). `folder` may be NULL. */
 bool gm_reward_folder_is_uncorrected(const char *folder);
-/* Returns the version of the job that wrote the folder's rollouts.jsonl, or 0 without one. */
-uint64_t gm_reward_folder_job_version(const char *folder);
+/* Returns the rules of the run that wrote the folder's rollouts.jsonl, or zeros without one. */
+struct gm_job_rules gm_reward_folder_job_rules(const char *folder);
 /* Adds all lines of the folder's rollouts.jsonl to the history. */
 enum gm_status gm_reward_record_read(const char *folder, struct gm_reward_history *history,
                                      struct gm_error *err) GM_MUST_USE;
