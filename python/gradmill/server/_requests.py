@@ -82,6 +82,7 @@ class Extra(Strict):
     """Fields of the job file that neither OpenAI nor Nebius has a name for."""
 
     version: Literal[1, 2, 3] | None = None
+    allow: list[Text] | None = None
     quantize: Literal["nf4", "q8"] | None = None
     precision: Literal["f32", "bf16", "int8"] | None = None
     modules: list[Text] | None = None
@@ -161,6 +162,7 @@ def job_file(request: JobRequest, name: str, origin: Record, data: dict[str, str
     same_names = {"steps", "shards", "eval_every", "eval_batches", "save_every", "early_stopping"}
     return _without_nones(
         version=extra.version or origin["version"],
+        allow=extra.allow,
         name=name,
         model=_without_nones(
             base=origin["base"], quantize=extra.quantize or origin.get("quantize")

@@ -27,7 +27,7 @@ def done(server):
         suffix="keeper",
         metadata={"team": "a"},
         hyperparameters={**SMALL, "learning_rate_multiplier": 20, "warmup_ratio": 0.2},
-        extra_body={"gradmill": {"save_every": 1}},
+        extra_body={"gradmill": {"save_every": 1, "allow": ["leaked_validation"]}},
     )
     assert job.status == "validating_files"
     server.client.files.delete(job.training_file)
@@ -291,6 +291,7 @@ def test_the_base_of_an_adapter_cannot_be_deleted(server):
 
 def test_early_stopping_names_the_best_checkpoint(server):
     extra = {"gradmill": {"steps": 200, "eval_every": 1, "early_stopping": 1}}
+    extra["gradmill"]["allow"] = ["leaked_validation"]
     fields = {"hyperparameters": {**SMALL, "learning_rate": 1}, "extra_body": extra}
     job = server.wait(server.create(validation_file=server.upload(), **fields))
     message = server.jobs.list_events(job.id).data[1].message
