@@ -73,6 +73,7 @@ def fields(message: str, known: Mapping[str, str]) -> str:
     message = message.replace(", which `generate` takes as --job-version 3", "")
     message = message.replace(", or generate with chat=True", "")
     message = message.replace(" in the job's \"", ' in "')
+    message = re.sub(r'"allow": (\["\w+"\]) in the job, or --set \w+=\w+,', r"allow=\1", message)
     message = _IN_SECTION.sub(
         lambda at: _assignment(keywords, f"{at[3]}.{at[1]}", at[2] or ""), message
     )
