@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "train/compose/compose_documents.h"
+#include "train/result/model_card.h"
 
 /* The search for a remedy tries this many evenly spaced sequence lengths and amounts of host
    memory. */
@@ -81,8 +82,9 @@ static uint32_t remedy_strength_count(const struct adviser *a, enum remedy remed
                job->train.eval_batches > 1;
     case SEQ:
         return a->cuts && job->train.seq >= STEPS ? STEPS - 1 : 0;
-    case QUANTIZE:
-        return base != NULL && !base->bnb && gm_profile_is_exact(job->profile);
+    case QUANTIZE: /* Rounding can undo the training of a fine-tuned base. */
+        return base != NULL && !base->bnb && gm_profile_is_exact(job->profile) &&
+               !gm_model_card_says(job->base, GM_CARD_TUNED);
     default:
         return a->host_step_bytes > 0 ? STEPS : 0;
     }
