@@ -84,12 +84,16 @@ void gm_sample_size_add(struct gm_sample_size *size, const struct gm_sequence *s
 /* The pattern that is this text and nothing else; NULL without memory. */
 char *gm_pattern_escape(const char *text) GM_MUST_USE;
 
+/* Whether arrays may hold NaN or infinity. Only a job can allow that, and its refusal says so. */
+enum gm_finite_rule { GM_FINITE_ALWAYS, GM_FINITE_UNLESS_ALLOWED, GM_FINITE_WAIVED };
+
 /* What the model needs, checked while the data is read. */
 struct gm_dataset_needs {
     uint64_t vocab; /* token ids and classes are below it */
     /* Arrays, of one batch: the first dimension is not looked at; rank 0: any shape will do. */
     struct gm_tensor_desc x;
     struct gm_tensor_desc y; /* u32 (B) or f32 (B, outputs) */
+    enum gm_finite_rule finite;
 };
 
 /* `pattern`: plain files that match a shell pattern ("corpus/part-?.txt"), in which "**" is any
@@ -134,6 +138,7 @@ struct gm_text_rules {
        a last row that is of none. */
     bool discreet;
     bool as_released; /* as in model/job/job_source.h */
+    uint32_t allowed; /* These checks (enum gm_check) are off. */
 };
 
 enum { GM_TEXT_LENGTH_BINS = 33, GM_TEXT_NOTES_CHARS = 8192, GM_TEXT_MARKS_MAX = 32 };
@@ -157,6 +162,7 @@ struct gm_text_facts {
     uint64_t dropped;    /* nothing is learned within a sample's length */
     uint64_t prompt_least, prompt_most; /* tokens of those before the first that is learned */
     uint32_t turn_end;    /* the token that ends the assistant's turns, or GM_TOKEN_NONE */
+    uint32_t text_end;    /* the token that ends other answers */
     uint64_t unlike_tail; /* the samples held out from the end, if they are unlike the others */
     bool label_classes;   /* some label is neither 0 nor 1, so 0 marks no record as bad */
     /* The first added tokens that are learned, such as the end of a turn. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/input/lfs_pointer.h"
 #include "base/mem.h"
 #include "base/text_view.h"
 #include "data/dataset.h"
@@ -173,6 +174,30 @@ enum gm_status gm_files_find(const char *pattern, struct gm_files *out, struct g
         files_sort(out);
     else
         gm_files_fini(out);
+    return status;
+}
+
+static enum gm_status file_pointer_check(const char *path, struct gm_error *err)
+{
+    struct gm_source_file file;
+    uint8_t start[GM_LFS_POINTER_START_BYTES] = {0};
+    GM_TRY(gm_source_file_open(&file, path, err));
+    const enum gm_status status =
+        gm_source_file_read(&file, start, gm_u64_min(file.size_bytes, sizeof start), err);
+    gm_source_file_close(&file);
+    GM_TRY(status);
+    return gm_lfs_pointer_check(path, (struct gm_bytes){start, sizeof start}, err) == GM_OK
+               ? GM_OK
+               : gm_check_refuse(GM_CHECK_LFS_POINTERS, err);
+}
+
+enum gm_status gm_files_pointer_check(const char *pattern, struct gm_error *err)
+{
+    struct gm_files files;
+    enum gm_status status = gm_files_find(pattern, &files, err);
+    for (size_t i = 0; i < files.count && status == GM_OK; i++)
+        status = file_pointer_check(files.paths[i], err);
+    gm_files_fini(&files);
     return status;
 }
 

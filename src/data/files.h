@@ -13,6 +13,8 @@ struct gm_files {
    that several match is listed once. GM_NOT_FOUND names a pattern that matches nothing. */
 enum gm_status gm_files_find(const char *pattern, struct gm_files *out,
                              struct gm_error *err) GM_MUST_USE;
+/* Refuses a pointer of Git LFS among files whose format would take it for data. */
+enum gm_status gm_files_pointer_check(const char *pattern, struct gm_error *err) GM_MUST_USE;
 void gm_files_fini(struct gm_files *files);
 
 struct gm_source_file {

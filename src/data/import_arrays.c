@@ -2,6 +2,7 @@
 #include "data/import_arrays.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -127,6 +128,30 @@ static enum gm_status classes_convert(const struct array *array, const uint8_t *
     return GM_OK;
 }
 
+static enum gm_status non_finite_refuse(const struct array *array, uint64_t element, double value,
+                                        struct gm_error *err)
+{
+    const uint64_t width = array->npy.count / array->desc.dims[0];
+    (void)gm_error_set(err, GM_INVALID,
+                       "%s: row %" PRIu64 ", counted from 0, has %s at position %" PRIu64
+                       "; replace it, or remove the row",
+                       array->file.path, element / width,
+                       isnan(value)   ? "NaN"
+                       : isinf(value) ? "infinity"
+                                      : "a number too large for f32",
+                       element % width);
+    return array->needs->finite == GM_FINITE_ALWAYS ? GM_INVALID
+                                                    : gm_check_refuse(GM_CHECK_NON_FINITE, err);
+}
+
+static double f64_load(const uint8_t *at)
+{
+    double value;
+    const uint64_t bits = gm_load_u64(at);
+    memcpy(&value, &bits, sizeof value);
+    return value;
+}
+
 /* `count` elements from `raw` as those of the data set. */
 static enum gm_status elements_convert(const struct array *array, const uint8_t *raw,
                                        uint64_t first, uint64_t count, void *out,
@@ -134,16 +159,16 @@ static enum gm_status elements_convert(const struct array *array, const uint8_t 
 {
     if (array->desc.dtype == GM_DTYPE_U32)
         return classes_convert(array, raw, first, count, out, err);
-    if (array->npy.type != GM_NPY_F64) {
-        memcpy(out, raw, count * array->npy.element_bytes);
-        return GM_OK;
-    }
+    const bool wide = array->npy.type == GM_NPY_F64;
     float *reals = out;
-    for (uint64_t i = 0; i < count; i++) {
-        double value;
-        uint64_t bits = gm_load_u64(raw + 8 * i);
-        memcpy(&value, &bits, sizeof value);
-        reals[i] = (float)value;
+    if (!wide)
+        memcpy(out, raw, count * array->npy.element_bytes);
+    for (uint64_t i = 0; i < count && is_real(array->npy.type); i++) {
+        if (wide)
+            reals[i] = (float)f64_load(raw + 8 * i);
+        if (!isfinite(reals[i]) && array->needs->finite != GM_FINITE_WAIVED)
+            return non_finite_refuse(array, first + i,
+                                     wide ? f64_load(raw + 8 * i) : (double)reals[i], err);
     }
     return GM_OK;
 }
@@ -227,8 +252,9 @@ enum gm_status gm_dataset_import_arrays(struct gm_blob_store *store, const char 
                                         struct gm_dataset *out, struct gm_error *err)
 {
     const struct gm_array_span classes = {.end = UINT64_MAX, .limit = needs->vocab};
-    struct gm_array_needs both[] = {{needs->x, needs->x.dtype != GM_DTYPE_U32, &classes},
-                                    {needs->y, false, &classes}};
+    struct gm_array_needs both[] = {
+        {needs->x, needs->x.dtype != GM_DTYPE_U32, &classes, needs->finite},
+        {needs->y, false, &classes, needs->finite}};
     for (int i = 0; i < 2; i++) /* A description of any shape may name no type. */
         both[i].desc.dtype = both[i].desc.dtype == GM_DTYPE_U32 ? GM_DTYPE_U32 : GM_DTYPE_F32;
     return gm_dataset_import_fields(store, x_path, y_path, both, out, err);

@@ -18,6 +18,7 @@ struct gm_array_needs {
     bool takes_bytes; /* A file of u8 is also accepted where f32 is expected. */
     /* For an array of u32, these spans together cover each row. */
     const struct gm_array_span *spans;
+    enum gm_finite_rule finite;
 };
 
 /* Imports x and y as gm_dataset_import_arrays does. */

@@ -25,6 +25,7 @@ struct import {
     struct gm_text_queue *queue;
     struct gm_prompting_tally prompting;
     struct gm_subset_draw draw;
+    struct gm_record_screen screen;
     /* The records in all files so far, and the token count at the last progress report. */
     uint64_t record_count, told_tokens;
     uint32_t record_number; /* the current record's number within its file */
@@ -105,8 +106,8 @@ static enum gm_status preference_pair_store(struct import *import,
 static void zero_label_track(struct import *import, const struct gm_text_record *record,
                              const char *path, uint64_t line)
 {
-    import->facts->label_classes |= record->label_class;
-    if (record->label_zero && import->label_zero.status == GM_OK)
+    import->facts->label_classes |= record->noted[GM_NOTE_LABEL_CLASS];
+    if (record->noted[GM_NOTE_LABEL_ZERO] && import->label_zero.status == GM_OK)
         (void)gm_error_at(&import->label_zero,
                           gm_record_bad_example_refuse("label", "0", &import->label_zero),
                           "%s:%" PRIu64, path, line);
@@ -116,7 +117,6 @@ static enum gm_status encoded_record_store(struct import *import, const struct g
                                            struct gm_error *err)
 {
     const struct gm_text_record *record = item->read;
-    zero_label_track(import, record, item->path, item->line);
     const uint64_t length = record->tokens.learned.size_bytes;
     if (length == 0) {
         import->facts->empty++;
@@ -287,6 +287,10 @@ static enum gm_status encoded_item_store(void *ctx, const struct gm_text_item *i
     if (item->record == NULL)
         return text_chunk_store(import, item, err);
     progress_report(import);
+    zero_label_track(import, item->read, item->path, item->line);
+    if (gm_record_screen_add(&import->screen, gm_record_reader_options(import->reader),
+                             item->read->noted, item->path, item->line))
+        return GM_OK;
     gm_prompting_tally_add(&import->prompting, item->read->settings, item->read->bypasses);
     if (import->rules->records == NULL)
         return encoded_record_store(import, item, err);
@@ -331,7 +335,8 @@ static enum gm_status files_import(struct import *import, const char *pattern, s
     gm_files_fini(&files);
     if (status == GM_OK && import->label_zero.status != GM_OK && !import->facts->label_classes)
         return gm_error_set(err, import->label_zero.status, "%s", import->label_zero.text);
-    return status;
+    GM_TRY(status);
+    return gm_record_screen_check(&import->screen, gm_record_reader_options(import->reader), err);
 }
 
 static enum gm_status blank_sample_add(struct import *import, struct gm_error *err)
@@ -369,10 +374,13 @@ static enum gm_status import_run(struct import *import, struct gm_blob_store *st
                                               .defaults = rules->defaults,
                                               .site = rules->site || rules->discreet,
                                               .stored = rules->discreet,
-                                              .as_released = rules->as_released};
+                                              .as_released = rules->as_released,
+                                              .allowed = rules->allowed,
+                                              .screens = true};
     if (!rules->validation)
-        *import->facts =
-            (struct gm_text_facts){.turn_end = GM_TOKEN_NONE, .spaced = rules->model->spaced};
+        *import->facts = (struct gm_text_facts){.turn_end = GM_TOKEN_NONE,
+                                                .text_end = rules->model->end,
+                                                .spaced = rules->model->spaced};
     import->told_tokens = import->facts->tokens;
     import->stop = gm_blob_store_cancelled(store);
     GM_TRY(gm_documents_begin(import->documents, store, rules, err));

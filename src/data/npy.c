@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/input/lfs_pointer.h"
 #include "base/mem.h"
 
 struct cursor {
@@ -128,6 +129,7 @@ enum gm_status gm_npy_parse(const char *path, struct gm_bytes start, uint64_t fi
 {
     *out = (struct gm_npy){0};
     const uint8_t *p = start.data;
+    GM_TRY(gm_lfs_pointer_check(path, start, err));
     if (start.size_bytes < 12 || memcmp(p, "\x93NUMPY", 6) != 0)
         return gm_error_set(err, GM_INVALID, "%s: not a .npy file", path);
     if ((p[6] != 1 && p[6] != 2) || p[7] != 0)

@@ -22,9 +22,10 @@ struct surveying {
     enum gm_text_format format;
 };
 
-/* Returns up to `count` of the file's first records. It stops silently at an error, which the job
-   reports later. */
-static json_t *records_read(const struct surveying *s, const json_t *columns, size_t count)
+/* Returns up to `count` of the file's first records. It stops at one that cannot be read, and sets
+   `err` unless that is NULL. */
+static json_t *records_read(const struct surveying *s, const json_t *columns, size_t count,
+                            struct gm_error *err)
 {
     struct gm_text_file file;
     struct gm_records records;
@@ -35,7 +36,7 @@ static json_t *records_read(const struct surveying *s, const json_t *columns, si
     gm_records_init(&records, &file, s->format, columns);
     records.json.big_integers = true;
     while (json_array_size(list) < count &&
-           gm_records_next(&records, &record, &line, NULL) == GM_OK &&
+           gm_records_next(&records, &record, &line, err) == GM_OK &&
            json_array_append_new(list, record) == 0)
         continue;
     gm_records_fini(&records);
@@ -75,7 +76,8 @@ static enum gm_status reader_open(const struct surveying *s, enum gm_survey_kind
                                               .columns = columns,
                                               .preference = kind == GM_SURVEY_PAIRS,
                                               .prompts = kind == GM_SURVEY_PROMPTS,
-                                              .defaults = s->rules->defaults};
+                                              .defaults = s->rules->defaults,
+                                              .allowed = s->rules->allowed};
     return gm_record_reader_new(&options, out, err);
 }
 
@@ -87,7 +89,7 @@ static enum gm_status usable_record_find(const struct surveying *s, enum gm_surv
     if (s->rules->model->tokenizer == NULL)
         return GM_OK;
     GM_TRY(reader_open(s, kind, columns, &reader, err));
-    json_t *records = records_read(s, columns, RECORDS_TRIED);
+    json_t *records = records_read(s, columns, RECORDS_TRIED, NULL);
     for (size_t i = 0; *out == NULL && i < json_array_size(records); i++) {
         json_t *record = json_array_get(records, i);
         const struct gm_text_record *read;
@@ -145,7 +147,7 @@ static enum gm_status samples_describe(const struct surveying *s, struct gm_surv
     const json_t *columns = out->columns != NULL ? out->columns : s->rules->columns;
     struct gm_record_reader *reader;
     GM_TRY(reader_open(s, out->kind, columns, &reader, err));
-    json_t *records = records_read(s, columns, RECORDS_SEARCHED), *record;
+    json_t *records = records_read(s, columns, RECORDS_SEARCHED, NULL), *record;
     size_t i;
     int failed = (out->left_out = json_object()) == NULL;
     json_array_foreach(records, i, record)
@@ -312,14 +314,19 @@ enum gm_status gm_records_survey(const char *pattern, const struct gm_text_rules
     GM_TRY(gm_files_find(pattern, &files, err));
     /* With an empty "columns" mapping, the CSV reader accepts any header. */
     json_t *none = json_object(), *first = NULL;
-    for (size_t i = 0; i < files.count && json_array_size(first) == 0; i++) {
+    struct gm_error why = {.status = GM_OK};
+    for (size_t i = 0; i < files.count && json_array_size(first) == 0 && why.status == GM_OK; i++) {
         s.path = files.paths[i];
         s.format = gm_text_format_of(s.path, rules->columns, NULL);
         json_decref(first);
-        first = records_read(&s, rules->columns != NULL ? rules->columns : none, 1);
+        first = records_read(&s, rules->columns != NULL ? rules->columns : none, 1, &why);
     }
-    const enum gm_status status =
-        json_array_size(first) > 0 ? file_survey(&s, json_array_get(first, 0), out, err) : GM_OK;
+    /* Without a first record no columns are guessed, and the job would blame the header. */
+    enum gm_status status = GM_OK;
+    if (json_array_size(first) > 0)
+        status = file_survey(&s, json_array_get(first, 0), out, err);
+    else if (why.status != GM_OK && rules->columns == NULL)
+        status = gm_error_set(err, why.status, "%s", why.text);
     json_decref(first);
     json_decref(none);
     gm_files_fini(&files);

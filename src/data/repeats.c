@@ -102,6 +102,27 @@ enum gm_status gm_repeats_count(const uint64_t *digests, const bool *held, uint6
 
 /* ---- choosing the validation set ---- */
 
+enum gm_status gm_repeats_leaks_clear(const uint64_t *digests, bool *held, uint64_t count,
+                                      uint64_t *out, struct gm_error *err)
+{
+    struct entry *entries = entries_sort(digests, count);
+    if (entries == NULL)
+        return gm_error_no_memory_for(err, "comparing the samples");
+    *out = 0;
+    for (uint64_t first = 0, end; first < count; first = end) {
+        bool trained = false;
+        end = group_end(entries, count, first);
+        for (uint64_t i = first; i < end; i++)
+            trained |= !held[entries[i].sample];
+        for (uint64_t i = first; trained && i < end; i++) {
+            *out += held[entries[i].sample];
+            held[entries[i].sample] = false;
+        }
+    }
+    gm_mem_free(entries);
+    return GM_OK;
+}
+
 /* Draws groups of equal samples, and marks each one's earliest sample in `held`. `sizes` has a
    group's size at that sample and 0 elsewhere, so that every group has the same chance. */
 static void held_out_groups_draw(const struct gm_repeats_draw *draw, const uint64_t *sizes,

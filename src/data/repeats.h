@@ -19,6 +19,10 @@ struct gm_repeats {
 enum gm_status gm_repeats_count(const uint64_t *digests, const bool *held, uint64_t count,
                                 struct gm_repeats *out, struct gm_error *err) GM_MUST_USE;
 
+/* Clears `held` for the samples that equal one that is trained on, and counts them in *out. */
+enum gm_status gm_repeats_leaks_clear(const uint64_t *digests, bool *held, uint64_t count,
+                                      uint64_t *out, struct gm_error *err) GM_MUST_USE;
+
 struct gm_repeats_draw {
     const uint64_t *digests;
     uint64_t count;

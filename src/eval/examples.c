@@ -220,8 +220,8 @@ static enum gm_status record_encode(struct reading *r, struct gm_example *exampl
         example->sides[0] = &read->tokens;
         example->sides[1] = read->kind == GM_RECORD_PAIR ? &read->rejected : NULL;
         example->document = read->kind == GM_RECORD_TEXT;
-        r->label_classes |= read->label_class;
-        if (read->label_zero && r->label_zero.status == GM_OK)
+        r->label_classes |= read->noted[GM_NOTE_LABEL_CLASS];
+        if (read->noted[GM_NOTE_LABEL_ZERO] && r->label_zero.status == GM_OK)
             (void)gm_error_at(&r->label_zero,
                               gm_record_bad_example_refuse("label", "0", &r->label_zero),
                               "%s:%" PRIu64, example->path, example->line);

@@ -331,6 +331,8 @@ static enum gm_status job_data_survey(struct gm_draft *draft, struct gm_composed
         GM_TRY(gm_job_base_find_config(partial->job, err));
     GM_TRY(gm_job_model_load(partial->job, &partial->model, err));
     GM_TRY(gm_compose_files_inherit(partial, err));
+    draft->is_tuned =
+        partial->job->base != NULL && gm_model_card_says(partial->job->base, GM_CARD_TUNED);
     /* A missing tokenizer is ignored: prompts need none, and other jobs report it later. */
     if (gm_compose_text_rules_open(partial, false, &files, &rules, NULL) != GM_OK) {
         files = (struct gm_model_files){0};

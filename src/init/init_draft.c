@@ -8,6 +8,7 @@
 #include "call/json.h"
 #include "init/init_fit.h"
 #include "init/init_shards.h"
+#include "model/job/job_adapter.h"
 #include "train/run/job_options.h"
 
 /* ---- the draft ---- */
@@ -62,6 +63,7 @@ enum gm_status gm_draft_fit_check(struct gm_draft *draft, const struct gm_draft_
         .has_rewards = true,
         .feeds = target->remote,
         .lengths_only = true,
+        .is_draft = true,
         .on_records = tokenizing_progress_log,
         .ctx = draft->call,
         .thread_count = gm_args_job(&draft->call->args, draft->path).thread_count};
@@ -109,6 +111,31 @@ static enum gm_status shared_system_prompt_adopt(struct gm_draft *draft,
     return gm_draft_fit_check(draft, target, fit, err);
 }
 
+/* Adds the output head to a new adapter that could not learn to stop otherwise. It gets LoRA
+   matrices, since a whole copy and its optimizer state take 8 GB in an 8B model. */
+static enum gm_status head_add_if_needed(struct gm_draft *draft,
+                                         const struct gm_draft_target *target,
+                                         enum gm_draft_fit *fit, struct gm_error *err)
+{
+    const struct gm_error *why = &draft->composed.cannot_stop;
+    const struct gm_job *job = draft->composed.job;
+    if (why->status == GM_OK)
+        return GM_OK;
+    if (job->from != NULL || job->adapter.modules != NULL)
+        return gm_error_set(err, why->status, "%s", why->text);
+    json_t *modules = gm_job_default_modules(draft->composed.model->base);
+    if (json_array_append_new(modules, json_string("lm_head")) != 0) {
+        json_decref(modules);
+        return gm_error_no_memory(err);
+    }
+    gm_draft_choice_explain(draft, "modules",
+                            "all linear layers and the output head, because the base has never "
+                            "learned the token that ends an answer; vLLM serves such an adapter "
+                            "only merged");
+    GM_TRY(gm_draft_set(draft, "adapter", "modules", modules, err));
+    return gm_draft_fit_check(draft, target, fit, err);
+}
+
 /* ---- choices for the devices ---- */
 
 static enum gm_status precision_choose(struct gm_draft *draft, const struct gm_draft_target *target,
@@ -124,6 +151,12 @@ static enum gm_status precision_choose(struct gm_draft *draft, const struct gm_d
     if (gm_draft_get(draft, NULL, "precision") != NULL ||
         gm_draft_get(draft, NULL, "profile") != NULL)
         return GM_OK;
+    if (draft->is_tuned) {
+        gm_draft_choice_explain(draft, "precision",
+                                "f32, because the base is a fine-tuned model, and rounding its "
+                                "weights can undo that training");
+        return gm_draft_set(draft, NULL, "precision", json_string("f32"), err);
+    }
     if (gm_profile_is_tensor(target->native)) {
         gm_draft_choice_explain(draft, "profile", "%s, because that is the native bf16 of %s%s",
                                 native, target->name, int8);
@@ -174,6 +207,7 @@ enum gm_status gm_draft_adapt_to_devices(struct gm_draft *draft,
         return gm_error_no_memory(err);
     GM_TRY(precision_choose(draft, target, err));
     GM_TRY(gm_draft_fit_check(draft, target, fit, err));
+    GM_TRY(head_add_if_needed(draft, target, fit, err));
     GM_TRY(shared_system_prompt_adopt(draft, target, fit, err));
     const bool shards_open = draft->composed.job->train.shards_open;
     GM_TRY(shards_for_gpus_choose(draft, target, fit, err));

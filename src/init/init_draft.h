@@ -13,12 +13,13 @@ struct gm_draft {
     struct gm_blob_store *store;
     json_t *job;
     json_t *choices; /* Maps each chosen field to a sentence that explains its value. */
-    /* gm_draft_begin sets the next five members. */
+    /* gm_draft_begin sets the next six members. */
     /* Snapshots from before any choice that depends on the devices. */
     json_t *begun_job, *begun_choices;
     /* The draft failed because the data must first be converted to JSON Lines. */
     bool needs_conversion;
     bool unreadable; /* No training objective can read the records. */
+    bool is_tuned;   /* The base is a fine-tuned model, so its weights must not be rounded. */
     /* gm_draft_adapt_to_devices sets the remaining members. */
     char *text;
     struct gm_composed composed; /* The job, composed only as far as planning its memory needs. */

@@ -12,7 +12,6 @@ enum {
     SEQ_LEAST = 128,
     /* The search for a sequence length uses multiples of 16, and stops within a sixteenth. */
     SEQ_UNIT = 16,
-    LOSS_PERCENT = 1,
     TRIALS_KEPT = 64,
 };
 
@@ -181,7 +180,7 @@ static enum gm_status shorter_seq_choose(struct fitting *f, uint64_t own, struct
 {
     const struct gm_composed *composed = &f->draft->composed;
     const uint64_t allowed =
-        gm_u64_max(gm_composed_seq_loss(composed, own).records * LOSS_PERCENT / 100,
+        gm_u64_max(gm_composed_seq_loss(composed, own).records * GM_SEQ_LOSS_PERCENT / 100,
                    records_cut_count(f, own));
     char loss[GM_SEQ_LOSS_CHARS];
     uint64_t seq;
@@ -245,7 +244,7 @@ static enum gm_status change_choose(struct fitting *f, enum gm_draft_fit *fit, s
 }
 
 /* The base is not quantized if the job continues an adapter, which needs the base that it was
-   trained on. */
+   trained on, or if it is a fine-tuned model, whose training the rounding can undo. */
 enum gm_status gm_draft_shrink(struct gm_draft *draft, const struct gm_draft_target *target,
                                bool shards_open, enum gm_draft_fit *fit, struct gm_error *err)
 {
@@ -259,7 +258,7 @@ enum gm_status gm_draft_shrink(struct gm_draft *draft, const struct gm_draft_tar
         .job = json_deep_copy(draft->job),
         .shards_unit = shards_open ? (uint32_t)(replicas > 0 ? replicas : gm_u64_max(cards, 1)) : 0,
         .quantizes = base != NULL && !gm_model_is_quantized(base) && job->from == NULL &&
-                     gm_profile_is_exact(job->profile)};
+                     !draft->is_tuned && gm_profile_is_exact(job->profile)};
     const enum gm_status status = f.job != NULL
                                       ? change_choose(&f, fit, err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");

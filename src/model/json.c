@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/input/lfs_pointer.h"
 #include "base/json/json_decode.h"
 #include "base/mem.h"
 #include "base/text_view.h"
@@ -12,6 +13,7 @@ enum gm_status gm_json_parse(const char *name, struct gm_bytes text, struct gm_j
                              struct gm_error *err)
 {
     *out = NULL;
+    GM_TRY(gm_lfs_pointer_check(name, text, err));
     text = gm_text_mark_skip(text);
     if (text.size_bytes > GM_JSON_SIZE_MAX)
         return gm_error_set(err, GM_LIMIT, "%s: %zu bytes of JSON (at most %d are read)", name,

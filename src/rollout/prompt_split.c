@@ -39,13 +39,16 @@ static void prompt_length_limit_choose(const struct gm_prompts *prompts, bool sk
     }
 }
 
-static void split_indices_fill(const struct gm_prompts *prompts, const bool *held,
+static void split_indices_fill(const struct gm_prompts *prompts,
+                               const struct gm_prompt_split_rules *rules,
                                struct gm_prompt_split *out)
 {
+    const bool *held = rules->held;
     size_t at = 0;
     for (int validation = 0; validation < 2; validation++) {
         out->training_count = at;
-        for (size_t i = 0; i < gm_prompts_count(prompts); i++) {
+        for (size_t i = 0; i < (validation ? gm_prompts_count(prompts) : rules->training_end);
+             i++) {
             if (held[i] == validation && gm_prompts_at(prompts, i)->count <= out->limit)
                 out->indices[at++] = i;
             else if (held[i] && validation)
@@ -65,7 +68,7 @@ enum gm_status gm_prompt_split_make(const struct gm_prompts *prompts,
     const bool made = lengths != NULL && out->indices != NULL;
     if (made) {
         prompt_length_limit_choose(prompts, rules->skips_outliers, lengths, out);
-        split_indices_fill(prompts, rules->held, out);
+        split_indices_fill(prompts, rules, out);
     }
     gm_mem_free(lengths);
     return made ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");

@@ -10,7 +10,8 @@
 #include "rollout/prompts.h"
 
 struct gm_prompt_split_rules {
-    const bool *held; /* For each prompt, this says whether it is held out for validation. */
+    const bool *held;    /* For each prompt, this says whether it is held out for validation. */
+    size_t training_end; /* The prompts from this one on are never trained on. */
     /* If set, prompts of over four times the median length are skipped, provided that they are at
        most 1 % of all. */
     bool skips_outliers;

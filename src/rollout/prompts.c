@@ -7,6 +7,7 @@
 #include "data/files.h"
 #include "data/text/text_queue.h"
 #include "data/text/text_record_messages.h"
+#include "data/text/text_record_notes.h"
 #include "data/text/text_record_prompt.h"
 #include "rollout/prompts_v1.h"
 #include "text/chat_json.h"
@@ -19,6 +20,7 @@ struct reading {
     struct gm_text_queue *queue;
     struct gm_prompt_v1 v1;
     struct gm_subset_draw draw;
+    struct gm_record_screen screen;
     /* the number of records that version 2 would refuse or tokenize differently */
     uint64_t differing;
     struct gm_error difference; /* describes the first such record */
@@ -143,6 +145,8 @@ static enum gm_status encoded_record_add(void *ctx, const struct gm_text_item *i
     struct reading *r = ctx;
     if (item->error.status != GM_OK)
         return gm_error_set(err, item->error.status, "%s", item->error.text);
+    (void)gm_record_screen_add(&r->screen, gm_record_reader_options(r->reader), item->read->noted,
+                               item->path, item->line);
     if (json_array_append(r->out->records, item->record) != 0)
         return gm_error_no_memory_for(err, "the prompts");
     return prompt_record_store(r, item->record, item->read->prompt, &item->read->tokens.ids, err);
@@ -299,7 +303,8 @@ static enum gm_status files_read(const char *pattern, const struct gm_prompt_opt
                                               .vocab = options->model->vocab,
                                               .columns = options->columns,
                                               .prompts = true,
-                                              .defaults = options->defaults};
+                                              .defaults = options->defaults,
+                                              .allowed = options->allowed};
     struct reading r = {.options = options, .out = out, .v1.options = options};
     struct gm_files files;
     const size_t before = gm_prompts_count(out);
@@ -317,6 +322,8 @@ static enum gm_status files_read(const char *pattern, const struct gm_prompt_opt
         status = file_read(&r, files.paths[i], err);
     if (status == GM_OK && gm_prompts_count(out) == before)
         status = gm_error_set(err, GM_INVALID, "%s: has no prompt", pattern);
+    if (status == GM_OK && options->rewarded)
+        status = gm_record_screen_check(&r.screen, &reading, err);
     if (status == GM_OK) {
         turn_end_find(&r);
         warnings_add(&r);

@@ -39,6 +39,7 @@ struct gm_prompt_options {
     const char *long_advice;
     bool takes_long; /* Long prompts are accepted, because the caller skips them. */
     bool rewarded; /* The prompts will go to reward functions, which expect messages with roles. */
+    uint32_t allowed;      /* These checks (enum gm_check) are off. The others need `rewarded`. */
     uint32_t thread_count; /* the number of threads that tokenize; 0 counts as 1 */
     const atomic_bool *stop;
 };

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/input/lfs_pointer.h"
 #include "base/json/json_decode.h"
 #include "base/mem.h"
 #include "text/chat_json.h"
@@ -45,6 +46,8 @@ static enum gm_status template_read(const char *path, const char *name, json_t *
     struct gm_buf text;
     gm_buf_init(&text, FILE_MAX);
     enum gm_status status = gm_file_read(path, &text, err);
+    if (status == GM_OK)
+        status = gm_lfs_pointer_check(path, gm_buf_view(&text), err);
     const char *source = text.size_bytes > 0 ? (const char *)text.data : "";
     if (status == GM_OK &&
         json_object_set_new(templates, name, json_stringn_nocheck(source, text.size_bytes)) != 0)

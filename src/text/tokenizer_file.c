@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "base/file.h"
+#include "base/input/lfs_pointer.h"
 #include "base/json/json_decode.h"
 #include "base/json/json_get.h"
 #include "base/mem.h"
@@ -525,6 +526,8 @@ enum gm_status gm_tokenizer_open(const char *path, struct gm_tokenizer **out, st
     *out = NULL;
     gm_buf_init(&text, FILE_MAX);
     enum gm_status status = gm_file_read(path, &text, err);
+    if (status == GM_OK)
+        status = gm_lfs_pointer_check(path, gm_buf_view(&text), err);
     if (status == GM_OK) {
         status = gm_json_decode(gm_buf_view(&text), 0, GM_JSON_MEMORY_LARGE, &root, &line, err);
         if (status != GM_OK)

@@ -83,6 +83,8 @@ gm_script_test(NAME cli_datasets SCRIPT datasets.sh ARGS $<TARGET_FILE:gradmill>
 gm_script_test(NAME cli_no_silent_loss SCRIPT no_silent_loss.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci_asan)
 gm_script_test(NAME cli_version_2 SCRIPT version_2.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
 gm_script_test(NAME cli_default_version SCRIPT eval.sh ARGS $<TARGET_FILE:gradmill> default_version.py)
+gm_script_test(NAME cli_data_checks SCRIPT eval.sh ARGS $<TARGET_FILE:gradmill> data_checks.py
+  LABELS ci_once asan docs/reference/data-checks.md docs/reference/job.schema.json)
 gm_script_test(NAME cli_prompting SCRIPT prompting.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
 gm_script_test(NAME cli_validation SCRIPT validation.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
 gm_script_test(NAME cli_packing SCRIPT packing.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)

@@ -93,7 +93,8 @@ text_job '"path": "*.jsonl", "validation": "./fr.jsonl"'
 expect 3 'both "path" and "validation" match this file' train text.json --dry-run
 cp en.jsonl copy.jsonl
 text_job '"path": "en.jsonl", "validation": "copy.jsonl"'
-expect 0 'a copy of the training data' train text.json --out copied
+expect 3 'validation samples are also trained on' train text.json --dry-run
+expect 0 'a copy of the training data' train text.json --out copied --set allow=leaked_validation
 text_job '"path": "en.jsonl", "validation": "0.1"'
 expect 3 'write a share as a number' train text.json --dry-run
 

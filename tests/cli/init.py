@@ -145,6 +145,7 @@ def test_columns_of_text_that_are_left_out_are_named():
 
 def test_thinking_is_off_unless_some_record_reasons():
     def chosen(rows, *settings, base="thinker"):
+        settings = (*settings, "allow=template_mismatch")
         data = init(save("a.jsonl", rows), *settings, base=base)["job"]["data"]
         return data.get("chat_template_kwargs")
 

@@ -98,7 +98,8 @@ class Continuing(Case):
             ("nf4", "q8", "this job's is q8"),
             ("plain", "nf4", 'trained without "quantize"'),
         ]:
-            job(adapter={"from": start}, model={"quantize": quantize} if quantize else {})
+            own = {"quantize": quantize} if quantize else {}
+            job(adapter={"from": start}, model=own, allow="unquantized_base")
             self.dry()
             self.saw(phrase)
         job(adapter={"from": "nf4"}, model={"quantize": "nf4"})
@@ -260,10 +261,10 @@ class Losses(Case):
         for head in (zeros, tiny, alike, None):
             model("base", head=head)
             job()
-            self.dry()
+            self.dry(code=3 if head else 0)
             self.assertEqual("cannot learn to write <|im_end|>" in self.told, head is not None)
         model("base", head=zeros)
-        self.dry()
+        self.dry(code=3)
         self.saw('"up_proj", "down_proj", "lm_head"]')
         for adapter in ({"modules_to_save": ["lm_head"]}, {"modules": ["q_proj", "lm_head"]}):
             job(CHATS[:1], adapter=adapter, train={"steps": 80, "optimizer": {"lr": 0.02}})
@@ -441,12 +442,13 @@ class Records(Case):
         job([{"prompt": str(PAIRS[0]["prompt"]), "completion": "Aye."}])
         self.dry(code=3)
         self.saw("json.dumps")
-        job([{"text": json.dumps(CHATS[0]["messages"])}])
+        job([{"text": json.dumps(CHATS[0]["messages"])}], allow="messages_as_text")
         self.dry()
         self.saw("In 1 record, a string looks like messages")
         quoted = json.dumps(PAIRS[0]["prompt"])
         for prompt, completion in ((quoted + " Rate it:", "Good."), ("Ask in JSON:", quoted)):
-            job([{"prompt": prompt, "completion": completion}], train={"seq": 96})
+            rows = [{"prompt": prompt, "completion": completion}]
+            job(rows, train={"seq": 96}, allow="messages_as_text")
             self.assertEqual(self.learned(), {completion + "<|im_end|>"})
             self.saw("In 1 record, a string looks like messages")
 
@@ -461,18 +463,18 @@ class Records(Case):
             for _ in self.sources([record | {field: not value}, record | {field: value}]):
                 self.dry(code=3)
                 self.assertIn(f'"{field.lower()}"', self.told.lower())
-        for record in (
-            {"text": "Dull.", "label": 0},
-            *(answered[0] | {"label": x} for x in (-1, "bad")),
-        ):
-            for _ in self.sources([record]):
-                self.dry()
-                self.saw('In 1 record, a field such as "label" is 0')
+        for _ in self.sources([{"text": "Dull.", "label": 0}]):
+            self.dry()
+            self.saw('In 1 record, a field such as "label" is 0')
+        for label in (-1, "bad"):
+            for _ in self.sources([answered[0] | {"label": label}]):
+                self.dry(code=3)
+                self.saw("marks the answer as bad")
         for _ in self.sources([answered[0] | {"label": number} for number in range(3)]):
             self.dry()
             self.saw('not read: "label"', "In 1 record, a field such as")
         write("held.jsonl", json.dumps(answered[0] | {"label": 0}))
-        job([answered[0] | {"label": 2}], data={"validation": "held.jsonl"})
+        job([answered[1] | {"label": 2}], data={"validation": "held.jsonl"})
         self.dry()
         for _ in self.sources([answered[0] | {"label": False}], data={"columns": {"label": None}}):
             self.dry()
@@ -524,12 +526,12 @@ class Records(Case):
             job(
                 [{"messages": [said("user", "One?"), said("assistant", answer)]}], train={"seq": 96}
             )
-            self.dry()
+            self.dry(code=3 if "One." in answer else 0)
             self.assertEqual("leaves out a part of the last answer" in self.told, "One." in answer)
         longer = [*PAIRS[0]["chosen"], said("user", "Sure?"), said("assistant", "Aye.")]
         job([PAIRS[0] | {"chosen": longer}], objective="dpo", train={"seq": 96})
-        self.dry()
-        self.saw("In 1 record, an answer of the pair has turns of the user")
+        self.dry(code=3)
+        self.saw("in 1 of 1 records, an answer of the pair has turns of the user")
 
     def test_a_generation_prompt_that_no_sample_has(self):
         turns = "{% for m in messages %}<|im_start|>{{ m.role }}\n{{ m.content }}<|im_end|>\n"
@@ -539,7 +541,7 @@ class Records(Case):
                 file.write(turns + asks + ending + "{% endif %}")
             chat = {"messages": [said("user", "One?"), said("assistant", "Two.")]}
             job([chat], train={"seq": 96}, chat_template="own.jinja")
-            self.dry()
+            self.dry(code=3 if ending else 0)
             self.assertEqual("prompted otherwise than it was trained" in self.told, bool(ending))
 
     def test_a_column_of_reasoning(self):

@@ -14,6 +14,7 @@ awk 'BEGIN { for (i = 1; i <= 40; i++) { printf "{\"prompt\": \"%d:\", \"complet
     print "\"}" } }' >data.jsonl
 cat >text.json <<'END'
 { "version": 1, "name": "text", "model": { "base": "./base" }, "data": { "path": "data.jsonl", "validation": 0.25 },
+  "allow": ["blank_answers", "leaked_validation"],
   "train": { "steps": 3, "batch": 30, "seq": 64, "eval_every": 1, "eval_batches": 10,
              "optimizer": { "name": "sgd", "lr": 0.5 } } }
 END

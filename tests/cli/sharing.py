@@ -57,6 +57,7 @@ def test_a_step_and_an_evaluation_are_those_without_sharing():
         tiny.job(rows[:11], "held.jsonl")
         held = {"validation": "held.jsonl"}
         job(rows, SGD | {"batch": 99}, objective=objective, adapter=None, data=held)
+        tiny.write("job.json", tiny.read("job.json") | {"allow": ["leaked_validation"]})
         for more in ((), ("train.shards=3", "adapter={}", f"train.seq={seq}")):
             assert told("version=3", *more).count("shared prefixes") == 2, (objective, seq, more)
             assert_close(train("version=3", *more)[1], train(*more)[1], 1e-5)

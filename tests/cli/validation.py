@@ -148,6 +148,9 @@ def test_early_stopping_that_cannot_act_is_named():
         assert ("cannot end this job early" in plan(*settings)[1]) == (last == 8)
 
 
+LEAKS = "allow=leaked_validation"
+
+
 def test_equal_records_stay_on_one_side_and_every_version_warns_of_others():
     job(records(40) * 10)
     found, said = plan()
@@ -155,12 +158,13 @@ def test_equal_records_stay_on_one_side_and_every_version_warns_of_others():
     assert (found["data"]["validation_samples"], found["data"]["leaked_samples"]) == (20, 0)
     assert plan("data.packing=false")[0]["data"]["leaked_samples"] == 0
     tail = 'data.validation={"shuffle": false}'
-    for more in (["version=1"], ["version=1", "data.packing=true"], ["version=2"], [tail]):
+    for more in (["version=1"], ["version=1", "data.packing=true"], ["version=2"], [tail, LEAKS]):
         assert "20 validation samples are also trained on" in plan(*more)[1]
     for rows, objective in ((records(60), "sft"), (pairs(60), "dpo")):
         job(rows[:50], rows[47:], objective=objective)
         for version in (1, 2, 3):
-            assert "3 validation samples are also trained on" in plan(f"version={version}")[1]
+            assert "3 samples are left out of the validation set" in plan(f"version={version}")[1]
+            assert "3 validation samples are also" in plan(f"version={version}", LEAKS)[1]
     job(records(60))
     assert not re.search("repeat|trained on", plan()[1] + plan("version=1")[1])
     job(records(1) * 50)
@@ -171,7 +175,7 @@ def test_texts_are_compared_before_they_are_joined():
     texts = [{"text": f"{i} {text(9)}"} for i in range(200)]
     for more in (["version=1"], ["version=2", "data.packing=false"], ["data.join=all"]):
         job(texts[:150], texts[143:])
-        found, said = plan("train.seq=32", *more)
+        found, said = plan("train.seq=32", LEAKS, *more)
         assert "7 validation documents are also trained on" in said
         assert found["data"]["leaked_samples"] == 7
         job(texts + texts[:30])

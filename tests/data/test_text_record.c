@@ -416,7 +416,7 @@ Test(text_record, doubtful_records_are_counted)
     cr_expect(record_note_contains(PLAIN, "{'instruction': 'q', 'input': 'NaN', 'output': 'a'}",
                                    "\"NaN\""));
     cr_expect(record_note_contains(PLAIN, "{'instruction': 'q', 'output': 'a', 'text': 't'}",
-                                   "{\"text\": null}"));
+                                   "not read: \"text\""));
     cr_expect(record_note_contains(PLAIN,
                                    CHAT(USER("q") "," ANSWER_WITH("why so", "'thinking': 'why'")),
                                    "messages[].reasoning_content"));

@@ -83,6 +83,7 @@ static void read_with_threads(const struct place *place, uint32_t threads, uint6
                               struct reading *out)
 {
     const struct gm_text_rules rules = {.model = &place->model,
+                                        .allowed = GM_CHECK_BLANK_ANSWERS,
                                         .seq = SEQ,
                                         .defaults.variables = place->variables,
                                         .thread_count = threads};

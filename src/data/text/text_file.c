@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/input/lfs_pointer.h"
 #include "base/linux_only.h"
 #include "base/text_view.h"
 #include "text/unicode.h"
@@ -28,7 +29,6 @@ static const struct {
     {"PAR1", 4, "Parquet: `gradmill init` converts it to JSON Lines"},
     {"ARROW1", 6, "Arrow: `gradmill init` converts it to JSON Lines"},
     {"\xff\xff\xff\xff", 4, "an Arrow stream: `gradmill init` converts it to JSON Lines"},
-    {"version https://git-lfs.", 24, "a pointer of Git LFS: `git lfs pull` fetches the file"},
     {"SQLite format 3", 15, "a database: save its texts as JSON lines"},
 };
 
@@ -40,6 +40,7 @@ static bool raw_bytes_match(const struct gm_text_file *text, size_t at, const ch
 
 static enum gm_status file_type_check(const struct gm_text_file *text, struct gm_error *err)
 {
+    GM_TRY(gm_lfs_pointer_check(text->file.path, gm_buf_view(&text->raw), err));
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
         if (raw_bytes_match(text, 0, others[i].begins, others[i].size))
             return gm_error_set(err, GM_INVALID, "%s: is %s", text->file.path, others[i].what);

@@ -565,8 +565,6 @@ static enum gm_status record_encode(struct gm_record_reader *reader, const json_
     if (status == GM_OK)
         status = notes_count(reader, record, &format, err);
     gm_record_format_fini(&format);
-    reader->record.label_zero = reader->noted[GM_NOTE_LABEL_ZERO];
-    reader->record.label_class = reader->noted[GM_NOTE_LABEL_CLASS];
     return status;
 }
 
@@ -575,6 +573,7 @@ enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const js
 {
     struct gm_text_record *result = &reader->record;
     *out = result;
+    result->noted = reader->noted;
     json_decref(result->prompt);
     json_decref(result->settings);
     result->prompt = result->settings = NULL;

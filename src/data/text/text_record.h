@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 
+#include "base/input/checks.h"
 #include "text/model_files.h"
 
 enum gm_record_kind {
@@ -20,10 +21,7 @@ struct gm_text_record {
     enum gm_record_kind kind;
     struct gm_sample_tokens tokens;   /* the tokens; for a pair, the prompt and the chosen answer */
     struct gm_sample_tokens rejected; /* for a pair, the prompt and the rejected answer */
-    /* label_zero: the record has an answer and "label": 0, which marks it as bad unless the
-       dataset's labels are classes. label_class: its label is neither 0 nor 1, which shows that
-       they are. */
-    bool label_zero, label_class;
+    const bool *noted;                /* the record's warnings, indexed by enum gm_record_note */
     /* If only prompts are read, the text, messages or ids from which `tokens` was made. */
     json_t *prompt;
     /* A conversation's settings (data/text/text_prompting.h), or NULL for other records. */
@@ -56,6 +54,9 @@ struct gm_record_options {
     bool stored;
     /* Read as earlier releases did, to resume their runs (model/job/job_source.h). */
     bool as_released;
+    uint32_t allowed; /* These checks (enum gm_check) are off. */
+    /* The caller leaves out the records that gm_record_screen_add finds; warnings say so. */
+    bool screens;
 };
 
 struct gm_record_reader;

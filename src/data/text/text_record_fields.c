@@ -85,6 +85,13 @@ bool gm_record_has_answer(const json_t *record)
             (gm_json_field(record, "output") != NULL || gm_json_field(record, "response") != NULL));
 }
 
+bool gm_record_is_raw_text(const json_t *record, uint32_t allowed, bool has_template)
+{
+    const bool answered = (allowed & GM_CHECK_RAW_TEXT) == 0 && gm_record_has_answer(record) &&
+                          (has_template || !has_field(record, "conversations"));
+    return has_field(record, "text") && !has_field(record, "prompt") && !answered;
+}
+
 const char *gm_record_column_name(const json_t *columns, const char *field)
 {
     const json_t *column = json_object_get(columns, field);

@@ -9,6 +9,10 @@
 /* Returns whether the record has a ShareGPT conversation, or an instruction with an answer. */
 bool gm_record_has_answer(const json_t *record);
 
+/* Returns whether the record's "text" is learned whole. Beside an answer it only repeats that with
+   its prompt, as in Stanford Alpaca, so the answer is learned instead if the model can read it. */
+bool gm_record_is_raw_text(const json_t *record, uint32_t allowed, bool has_template);
+
 /* Returns the name that `field` has in the user's files, before "columns" renamed it. */
 const char *gm_record_column_name(const json_t *columns, const char *field);
 

@@ -251,7 +251,7 @@ static enum gm_status supervised_fields_read(struct gm_record_format *format, co
         GM_TRY(text_read(format, record, "prompt", true, &format->prompt, err));
         return text_read(format, record, "completion", true, answer, err);
     }
-    if (has_key(record, "text") && !has_key(record, "prompt")) {
+    if (gm_record_is_raw_text(record, format->options->allowed, has_template)) {
         format->kind = GM_RECORD_TEXT;
         return text_read(format, record, "text", false, answer, err);
     }
@@ -494,7 +494,8 @@ static enum gm_status system_refuse(const struct gm_record_format *format, const
 static enum gm_status bad_example_check(const struct gm_record_format *format, const json_t *record,
                                         struct gm_error *err)
 {
-    const enum gm_status status = gm_record_label_check(record, format->kind, format->noted, err);
+    const enum gm_status status =
+        gm_record_label_check(record, format->kind, format->answers[0], format->noted, err);
     if (!format->options->as_released)
         return status;
     format->noted[GM_NOTE_LABEL_DOUBTFUL] |= status != GM_OK;

@@ -4,12 +4,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/os/path.h"
 #include "base/plain_text.h"
 #include "data/dataset.h"
 #include "data/text/text_record_fields.h"
 #include "text/chat_json.h"
 
-enum { UNREAD_NAMES_MAX = 32 };
+enum { UNREAD_NAMES_MAX = 32, FEW_PERCENT = 5, MOST_PERCENT = 50 };
 
 static const char *const sentences[GM_NOTE_COUNT] = {
     [GM_NOTE_REASONING] = "the chat template leaves out the reasoning of earlier turns, so it is "
@@ -34,8 +35,7 @@ static const char *const sentences[GM_NOTE_COUNT] = {
     [GM_NOTE_PAIR_TURNS] =
         "an answer of the pair has turns of the user or of a tool, which are in the loss too, as "
         "in TRL. To keep them out, end each answer before them, or move them into the prompt",
-    [GM_NOTE_BLANK] = "an answer is blank, which teaches the model to stop at once. Remove such "
-                      "records unless you want that",
+    [GM_NOTE_BLANK] = "an answer is blank, which teaches the model to stop at once",
     [GM_NOTE_NAN] = "a field is just \"NaN\", which is read as text. If it stands for a missing "
                     "value, empty the cell or remove the record",
     [GM_NOTE_PLACEHOLDER] = "a field is just \"<not text>\", which earlier releases wrote in place "
@@ -73,7 +73,72 @@ static const char *const sentences[GM_NOTE_COUNT] = {
                                "template is applied twice. Leave out \"chat\" for such prompts",
     [GM_NOTE_LABEL_DOUBTFUL] =
         "a field such as \"label\" is 0, false or the like, and the record is learned like the "
-        "others. If that marks it as bad, remove such records"};
+        "others. If that marks it as bad, remove such records",
+    [GM_NOTE_LABEL_BAD] = "a field such as \"label\" marks the answer as bad, with -1, \"no\", "
+                          "\"bad\" or \"rejected\". Remove such records"};
+
+/* The check to which each warning of a wrong lesson belongs. A few records that fail one are left
+   out, and more are refused. If good records can have the same sign, it is `ambiguous`: it counts
+   only where most records have it, and none is left out. */
+static const struct {
+    enum gm_check check;
+    bool ambiguous;
+} faults[GM_NOTE_COUNT] = {[GM_NOTE_ANSWER_CUT] = {GM_CHECK_TEMPLATE_MISMATCH, false},
+                           [GM_NOTE_OPENING] = {GM_CHECK_TEMPLATE_MISMATCH, false},
+                           [GM_NOTE_NO_STOP] = {GM_CHECK_NO_STOP, false},
+                           [GM_NOTE_PAIR_TURNS] = {GM_CHECK_PAIR_TURNS, false},
+                           [GM_NOTE_BLANK] = {GM_CHECK_BLANK_ANSWERS, false},
+                           [GM_NOTE_NAN] = {GM_CHECK_MISSING_VALUES, false},
+                           [GM_NOTE_PLACEHOLDER] = {GM_CHECK_MISSING_VALUES, false},
+                           [GM_NOTE_MESSAGES_AS_TEXT] = {GM_CHECK_MESSAGES_AS_TEXT, false},
+                           [GM_NOTE_NULLS_KEPT] = {GM_CHECK_UNTYPED_ARGUMENTS, true},
+                           [GM_NOTE_REALS_KEPT] = {GM_CHECK_UNTYPED_ARGUMENTS, true},
+                           [GM_NOTE_LABEL_BAD] = {GM_CHECK_BAD_LABELS, false},
+                           [GM_NOTE_PROMPT_SOLVED] = {GM_CHECK_SOLVED_PROMPTS, true},
+                           [GM_NOTE_PROMPT_ENDED] = {GM_CHECK_SOLVED_PROMPTS, false},
+                           [GM_NOTE_TEMPLATE_TWICE] = {GM_CHECK_TEMPLATE_TWICE, false}};
+
+/* The template writes no answer after a prompt, so it does not matter how it would end one. */
+static bool note_is_checked(const struct gm_record_options *options, int note)
+{
+    return (faults[note].check & ~options->allowed) != 0 &&
+           !(options->prompts && note == GM_NOTE_NO_STOP);
+}
+
+static bool note_leaves_out(const struct gm_record_options *options, int note)
+{
+    return options->screens && note_is_checked(options, note) && !faults[note].ambiguous;
+}
+
+bool gm_record_screen_add(struct gm_record_screen *screen, const struct gm_record_options *options,
+                          const bool noted[GM_NOTE_COUNT], const char *path, uint64_t line)
+{
+    bool left_out = false;
+    screen->record_count++;
+    for (int i = 0; i < GM_NOTE_COUNT; i++) {
+        if (noted[i] && screen->counts[i]++ == 0)
+            (void)snprintf(screen->places[i], sizeof screen->places[i], "%.90s:%" PRIu64,
+                           strlen(path) <= 90 ? path : gm_path_name(path), line);
+        left_out |= noted[i] && note_leaves_out(options, i);
+    }
+    return left_out;
+}
+
+enum gm_status gm_record_screen_check(const struct gm_record_screen *screen,
+                                      const struct gm_record_options *options, struct gm_error *err)
+{
+    for (int i = 0; i < GM_NOTE_COUNT; i++) {
+        if (!note_is_checked(options, i) ||
+            !gm_check_share_exceeds(screen->counts[i], screen->record_count,
+                                    faults[i].ambiguous ? MOST_PERCENT : FEW_PERCENT))
+            continue;
+        (void)gm_error_set(err, GM_INVALID, "%s: in %" PRIu64 " of %" PRIu64 " records, %s",
+                           screen->places[i], screen->counts[i], screen->record_count,
+                           sentences[i]);
+        return gm_check_refuse(faults[i].check, err);
+    }
+    return GM_OK;
+}
 
 enum gm_status gm_record_notes_add(struct gm_record_notes *notes, const bool noted[GM_NOTE_COUNT],
                                    json_t *unread, struct gm_error *err)
@@ -155,6 +220,9 @@ void gm_record_notes_write(const struct gm_record_notes *notes,
                        sentences[i]);
         if (i == GM_NOTE_BYPASS)
             columns_hint_write(options, lines);
+        if (note_leaves_out(options, i))
+            warning_append(lines, ". This job leaves %s out, unless it has \"allow\": [\"%s\"]",
+                           count == 1 ? "it" : "them", gm_check_name(faults[i].check));
         gm_buf_append(lines, ".\n", 2);
     }
 }

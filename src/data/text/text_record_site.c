@@ -198,7 +198,7 @@ enum gm_status gm_text_record_site_check(const json_t *record, struct gm_error *
     enum gm_record_kind kind;
     bool noted[GM_NOTE_COUNT] = {0};
     GM_TRY(gm_text_record_site_read(record, NULL, &kind, NULL, err));
-    GM_TRY(gm_record_label_check(record, kind, noted, err));
+    GM_TRY(gm_record_label_check(record, kind, NULL, noted, err));
     if (noted[GM_NOTE_LABEL_ZERO])
         return gm_error_set(
             err, GM_UNSUPPORTED,

@@ -1,5 +1,6 @@
 #include "data/text/text_record_values.h"
 
+#include <ctype.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -168,6 +169,29 @@ enum gm_status gm_record_bad_example_refuse(const char *field, const char *value
         field, value, field);
 }
 
+/* Returns the word of disapproval that the value is, or NULL. */
+static const char *bad_word_find(const json_t *value)
+{
+    static const char *const words[] = {"bad", "rejected", "no"};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        if (string_is_word(value, words[i]))
+            return words[i];
+    }
+    return number_of(value) == -1 ? "-1" : NULL;
+}
+
+/* A label that the answer repeats is a class to be learned, and no verdict on that answer. */
+static bool label_disapproves(const json_t *value, const json_t *answer)
+{
+    const json_t *last = json_array_get(answer, json_array_size(answer) - 1);
+    const json_t *said = last != NULL ? json_object_get(last, "content") : answer;
+    const char *word = bad_word_find(value), *text = json_string_value(said);
+    if (word == NULL || text == NULL)
+        return word != NULL;
+    text += strspn(text, " ");
+    return strncasecmp(text, word, strlen(word)) != 0 || isalnum((unsigned char)text[strlen(word)]);
+}
+
 /* Checks whether a "label" marks the record as a bad example. Only a record with a prompt and an
    answer is refused: on plain text a label is usually a class, and on a preference pair it is the
    index of the winner. */
@@ -179,24 +203,26 @@ static enum gm_status label_check(const char *field, const json_t *value, bool a
     if (answered && is_false(value))
         return gm_record_bad_example_refuse(field, "false", err);
     noted[GM_NOTE_LABEL_ZERO] = answered && number == 0;
-    noted[GM_NOTE_LABEL_DOUBTFUL] = number == 0 || number == -1 || string_is_word(value, "bad") ||
-                                    string_is_word(value, "rejected") ||
-                                    string_is_word(value, "no");
+    noted[GM_NOTE_LABEL_DOUBTFUL] = number == 0 || (!answered && bad_word_find(value) != NULL);
     return GM_OK;
 }
 
 enum gm_status gm_record_label_check(const json_t *record, enum gm_record_kind kind,
-                                     bool noted[GM_NOTE_COUNT], struct gm_error *err)
+                                     const json_t *answer, bool noted[GM_NOTE_COUNT],
+                                     struct gm_error *err)
 {
     const bool finished = kind == GM_RECORD_TEXT || kind == GM_RECORD_TOKENS;
+    const bool answered = !finished && kind != GM_RECORD_PAIR;
     const char *field;
     json_t *value;
     json_object_foreach((json_t *)record, field, value)
     {
         const bool weight = strcasecmp(field, "weight") == 0;
-        if (strcasecmp(field, "label") == 0)
-            GM_TRY(label_check(field, value, !finished && kind != GM_RECORD_PAIR, noted, err));
-        if (!weight && strcasecmp(field, "kto_tag") != 0)
+        const bool label = strcasecmp(field, "label") == 0, tag = strcasecmp(field, "kto_tag") == 0;
+        if (label)
+            GM_TRY(label_check(field, value, answered, noted, err));
+        noted[GM_NOTE_LABEL_BAD] |= answered && (label || tag) && label_disapproves(value, answer);
+        if (!weight && !tag)
             continue;
         const double number = number_of(value);
         if (weight && !isnan(number) && number != 1 && (number == 0 || !finished))

@@ -31,9 +31,10 @@ enum gm_status gm_record_not_text_refuse(const char *column, const json_t *value
 void gm_record_placeholder_detect(const json_t *value, bool noted[GM_NOTE_COUNT]);
 
 /* Returns GM_UNSUPPORTED if a field marks the record as a bad example, or gives it a weight. An
-   ambiguous field only sets a warning. */
+   ambiguous field only sets a warning. `answer` is a text or a list of messages, or NULL. */
 enum gm_status gm_record_label_check(const json_t *record, enum gm_record_kind kind,
-                                     bool noted[GM_NOTE_COUNT], struct gm_error *err) GM_MUST_USE;
+                                     const json_t *answer, bool noted[GM_NOTE_COUNT],
+                                     struct gm_error *err) GM_MUST_USE;
 /* Sets the error for a record that is marked as a bad example because `field` has this `value`. */
 enum gm_status gm_record_bad_example_refuse(const char *field, const char *value,
                                             struct gm_error *err);

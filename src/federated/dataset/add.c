@@ -54,7 +54,8 @@ static enum gm_status exported_arrays_import(struct addition *add, const char *x
     if (status == GM_OK)
         status = gm_compose_layout_hash(gm_exported_of(model), &add->layout, err);
     if (status == GM_OK)
-        status = gm_compose_fields_import(add->store, gm_exported_of(model), x, y, &add->data, err);
+        status = gm_compose_fields_import(add->store, gm_exported_of(model), x, y, GM_FINITE_ALWAYS,
+                                          &add->data, err);
     gm_model_free(model);
     gm_mem_free(path);
     return status;

@@ -139,19 +139,31 @@ bool gm_job_has_reference_copy(const struct gm_job *job)
             (saves && job->profile == GM_PROFILE_INT8));
 }
 
-/* Lists the kinds of linear layers that this model has, as in "q_proj|k_proj". */
-static const char *kinds_text(char *text, size_t size, const struct gm_model *base)
+json_t *gm_job_default_modules(const struct gm_model *base)
 {
     char kind[GM_PARAM_NAME_MAX + 1];
-    text[0] = '\0';
+    json_t *kinds = json_array();
     for (uint32_t k = 0; gm_adapter_linear_name_at(base, k, kind); k++) {
-        const size_t used = strlen(text);
         bool has = false;
         for (uint32_t i = 0; i < base->param_count && !has; i++)
             has = gm_adapter_module_matches(&base->params[i], kind);
-        if (has)
-            (void)snprintf(text + used, size - used, "%s%s", used > 0 ? "|" : "", kind);
+        if (has && json_array_append_new(kinds, json_string(kind)) != 0) {
+            json_decref(kinds);
+            return NULL;
+        }
     }
+    return kinds;
+}
+
+/* Lists the kinds of linear layers that this model has, as in "q_proj|k_proj". */
+static const char *kinds_text(char *text, size_t size, const struct gm_model *base)
+{
+    json_t *kinds = gm_job_default_modules(base);
+    text[0] = '\0';
+    for (size_t i = 0; i < json_array_size(kinds); i++)
+        gm_text_append(text, size, "%s%s", i > 0 ? "|" : "",
+                       json_string_value(json_array_get(kinds, i)));
+    json_decref(kinds);
     return text;
 }
 
@@ -317,6 +329,24 @@ static enum gm_status revision_check(const struct gm_job *job, struct gm_error *
     return status;
 }
 
+/* Gives a job without "quantize" that of the adapter which it continues, since the adapter fits
+   only the rounded weights. */
+static enum gm_status quantization_inherit(struct gm_job *job, const struct gm_model *base,
+                                           struct gm_error *err)
+{
+    struct gm_model before = {0};
+    if (job->from == NULL || job->model.quantize != NULL || base->bnb ||
+        (job->allowed & GM_CHECK_UNQUANTIZED_BASE) != 0 ||
+        gm_adapter_quant_read(job->from, &before, NULL) != GM_OK ||
+        !gm_dtype_is_quant(before.quantize))
+        return GM_OK;
+    job->model.quantize = gm_dtype_name(before.quantize);
+    return json_object_set_new(json_object_get(job->doc->root, "model"), "quantize",
+                               json_string(job->model.quantize)) == 0
+               ? GM_OK
+               : gm_error_no_memory(err);
+}
+
 /* Warns if the continued adapter was trained with a different "quantize". A missing record means
    none only for Gradmill's own adapters, which have a fingerprint file. */
 static void quantization_compare(struct gm_job *job, const struct gm_model *base)
@@ -369,6 +399,7 @@ enum gm_status gm_job_adapt(struct gm_job *job, struct gm_model **model, struct 
     if (job->model.quantize != NULL && (*model)->bnb)
         return gm_json_fail(job->doc, "model.quantize", GM_INVALID, err,
                             "the base is quantized already; leave this out");
+    GM_TRY(quantization_inherit(job, *model, err));
     (*model)->quantize = gm_adapter_quant_find(job->model.quantize);
     GM_TRY(adapter_find(job, *model, &adapter, err));
     for (uint32_t i = 0, pairs = 0; job->adapter.idle && i < (*model)->param_count; i++)

@@ -13,6 +13,10 @@ enum gm_status gm_job_adapter_parse(struct gm_job *job, const json_t *object,
 enum gm_status gm_job_adapt(struct gm_job *job, struct gm_model **model,
                             struct gm_error *err) GM_MUST_USE;
 
+/* Returns a new list for "adapter.modules" with the kinds of linear layers that the model has, or
+   NULL if memory runs out. */
+json_t *gm_job_default_modules(const struct gm_model *base) GM_MUST_USE;
+
 /* Validates "quantize" in the section "model". Call it after the adapter is parsed. */
 enum gm_status gm_job_quantize_check(const struct gm_job *job, struct gm_error *err) GM_MUST_USE;
 

@@ -33,6 +33,7 @@ struct gm_job_source {
     bool feeds;       /* The caller runs GRPO by supplying each step's data to a job at a broker. */
     /* The job is only being planned, so its packed steps are measured but not written. */
     bool lengths_only;
+    bool is_draft; /* The caller mends or refuses a job whose adapter cannot learn to stop. */
     uint32_t thread_count; /* This many threads tokenize the job's text. 0 counts as 1. */
     /* Unless it is NULL, this callback reports how many records of text have been read
        (data/dataset.h). */

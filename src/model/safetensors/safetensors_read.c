@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/input/lfs_pointer.h"
 #include "base/mem.h"
 #include "model/safetensors/safetensors.h"
 #include "model/safetensors/safetensors_types.h"
@@ -22,12 +23,14 @@ static enum gm_status range_read(struct gm_file *opened, const char *path, uint6
 static enum gm_status header_parse(struct gm_file *opened, const char *path, uint64_t file_bytes,
                                    struct gm_safetensors **out, struct gm_error *err)
 {
-    uint8_t prefix[8];
+    uint8_t prefix[8], start[GM_LFS_POINTER_START_BYTES] = {0};
+    GM_TRY(range_read(opened, path, 0, start, gm_u64_min(file_bytes, sizeof start), err));
+    GM_TRY(gm_lfs_pointer_check(path, (struct gm_bytes){start, sizeof start}, err));
     if (file_bytes < sizeof prefix)
         return gm_error_set(err, GM_INVALID,
                             "%s: not a safetensors file: %" PRIu64 " bytes (expected 8 or more)",
                             path, file_bytes);
-    GM_TRY(range_read(opened, path, 0, prefix, sizeof prefix, err));
+    memcpy(prefix, start, sizeof prefix);
     uint64_t header_bytes = gm_load_u64(prefix);
     if (header_bytes < 2 || header_bytes > GM_SAFETENSORS_HEADER_MAX)
         return gm_error_set(err, GM_INVALID,

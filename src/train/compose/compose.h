@@ -33,6 +33,7 @@ struct gm_job_batches {
 struct gm_job_split {
     uint64_t sample_count; /* with those of validation files */
     uint64_t held_count;   /* of the training files' samples */
+    uint64_t unheld_count; /* These were meant for validation, but are also trained on. */
     struct gm_repeats repeats;
 };
 
@@ -55,6 +56,8 @@ struct gm_composed {
     size_t blob_count;
     struct gm_blob_store *store;  /* not owned */
     struct gm_base_manifest base; /* those of them that follow from a pulled model; may be none */
+    /* Unless its status is GM_OK, the job is a draft that would be refused for this reason. */
+    struct gm_error cannot_stop;
     bool had_twins; /* Without `job`, this was saved from a broker at which it had twins. */
 };
 

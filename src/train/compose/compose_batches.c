@@ -211,10 +211,11 @@ static enum gm_status sources_pack(struct gm_composed *out, struct source *train
     struct gm_job_batches *batches = &out->batches;
     GM_TRY(gm_compose_validation_hold_out(out, &training->samples,
                                           files->count > 0 ? &files->samples : NULL,
-                                          training->numbers, err));
+                                          training->numbers, files->numbers, err));
     const uint32_t held_count = (uint32_t)out->split.held_count;
     const uint32_t train_count = training->count - held_count;
-    batches->validation_count = files->count > 0 ? files->count : held_count;
+    batches->validation_count =
+        files->count > 0 ? files->count - (uint32_t)out->split.unheld_count : held_count;
     batches->sizes =
         gm_mem_new((size_t)train_count + batches->validation_count, sizeof *batches->sizes);
     if (batches->sizes == NULL)

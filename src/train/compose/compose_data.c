@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "data/files.h"
 #include "data/held_out.h"
 #include "data/packing.h"
 #include "model/families/exported.h"
@@ -187,7 +188,8 @@ enum gm_status gm_compose_text_rules_open(const struct gm_composed *composed, bo
                                .defaults = gm_compose_record_defaults(job),
                                .thread_count = job->source.thread_count,
                                .validation = validation,
-                               .as_released = job->source.as_released};
+                               .as_released = job->source.as_released,
+                               .allowed = job->allowed};
     const uint32_t vocab = gm_tokenizer_vocab_size(files->tokenizer);
     if (vocab <= out->vocab)
         return GM_OK;
@@ -217,13 +219,17 @@ static enum gm_status files_import(struct gm_composed *out, const struct paths *
         .vocab = out->model->vocab,
         .x = gm_model_x_desc(out->model, job->train.batch, job->train.seq),
         .y = gm_model_y_desc(out->model, job->train.batch, job->train.seq),
+        .finite = job->allowed & GM_CHECK_NON_FINITE ? GM_FINITE_WAIVED : GM_FINITE_UNLESS_ALLOWED,
     };
     const char *y_path = validation ? paths->validation_y : paths->y;
     if (gm_exported_of(out->model) != NULL)
         return gm_compose_fields_import(out->store, gm_exported_of(out->model), path, y_path,
-                                        dataset, err);
+                                        needs.finite, dataset, err);
     if (job->data.x != NULL)
         return gm_dataset_import_arrays(out->store, path, y_path, &needs, dataset, err);
+    if ((job->data.kind == GM_DATA_BYTES || job->data.kind == GM_DATA_TOKENS) &&
+        (job->allowed & GM_CHECK_LFS_POINTERS) == 0)
+        GM_TRY(gm_files_pointer_check(path, err));
     if (job->data.kind == GM_DATA_BYTES)
         return gm_dataset_import_bytes(out->store, path, dataset, err);
     if (job->data.kind == GM_DATA_TOKENS)
@@ -279,6 +285,8 @@ static enum gm_status rows_hold_out(struct gm_composed *out, const bool *held, s
     const uint64_t count = out->split.held_count;
     if (count == 0 || count == out->split.sample_count)
         return GM_OK;
+    if (out->split.unheld_count > 0)
+        return gm_held_out_rows_move(&out->dataset, held, err);
     if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
         return job->traits->keeps_repeats_together
                    ? gm_held_out_rows_move(&out->dataset, held, err)
@@ -290,7 +298,7 @@ static enum gm_status rows_hold_out(struct gm_composed *out, const bool *held, s
 
 /* Holds out the validation rows. `validation` is empty without validation files. A stream of bytes
    or tokens has no rows to compare, and is split later. */
-static enum gm_status rows_split(struct gm_composed *out, const struct gm_dataset *validation,
+static enum gm_status rows_split(struct gm_composed *out, struct gm_dataset *validation,
                                  struct gm_error *err)
 {
     const struct gm_samples training = {.data = out->dataset}, files = {.data = *validation};
@@ -302,6 +310,8 @@ static enum gm_status rows_split(struct gm_composed *out, const struct gm_datase
         gm_compose_held_out_samples_mark(out, &training, apart ? &files : NULL, &held, err);
     if (status == GM_OK)
         status = rows_hold_out(out, held, err);
+    if (status == GM_OK && apart && out->split.unheld_count > 0)
+        status = gm_held_out_rows_move(validation, held + gm_samples_count(&training), err);
     gm_mem_free(held);
     return status;
 }
@@ -446,11 +456,35 @@ static enum gm_status paths_import(struct gm_composed *out, struct gm_error *err
     return status;
 }
 
+/* Refuses a default "seq" that damages many records. Whoever sets one has chosen that loss, as with
+   the fixed default of version 1, and with "join": "none". */
+static enum gm_status truncation_check(const struct gm_composed *out, struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const struct gm_text_facts *text = &out->text;
+    const struct gm_seq_loss loss = {text->cut, text->dropped, text->documents};
+    char phrase[GM_SEQ_LOSS_CHARS];
+    if ((job->allowed & GM_CHECK_TRUNCATION) != 0 || !job->train.seq_open ||
+        !job->traits->packs_steps || job->data.join == GM_JOIN_NONE ||
+        !gm_check_share_exceeds(loss.truncated + loss.dropped, loss.records, GM_SEQ_LOSS_PERCENT))
+        return GM_OK;
+    (void)gm_json_fail(
+        job->doc, "train.seq", GM_INVALID, err,
+        "the default of %" PRIu64 " tokens %s, which is over %d %%; the longest has %" PRIu64
+        " tokens, and the model's context %" PRIu32
+        ". Set this field, shorten the records, or take a base with a longer context",
+        job->train.seq, gm_seq_loss_text(phrase, loss), GM_SEQ_LOSS_PERCENT, text->longest,
+        out->model->positions);
+    return gm_check_refuse(GM_CHECK_TRUNCATION, err);
+}
+
 enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err)
 {
     /* The dataset came from an outline of the job. */
     const bool shared = out->dataset.field_count > 0;
     GM_TRY(shared ? blobs_list(out, err) : paths_import(out, err));
+    if (!shared && out->job->data.kind == GM_DATA_TEXT)
+        GM_TRY(truncation_check(out, err));
     if (out->text.spaced)
         gm_warn(&out->job->warnings,
                 "tokenizer.json puts a space after every special token, and Gradmill follows it. "
@@ -465,8 +499,10 @@ static enum gm_status files_split(const struct gm_composed *out, struct gm_split
     const struct gm_job *job = out->job;
     const struct gm_dataset validation = {.field_count = out->dataset.field_count,
                                           .fields = {out->dataset.validation[0]}};
-    split->validation_first = 0;
-    split->validation_count = gm_dataset_sample_count(&validation, job->train.seq);
+    /* rows_split has put the rows that are not held out first, and packing has left them out. */
+    split->validation_first = job->data.packing ? 0 : out->split.unheld_count;
+    split->validation_count =
+        gm_dataset_sample_count(&validation, job->train.seq) - split->validation_first;
     if (split->validation_count > 0)
         return GM_OK;
     return gm_json_fail(job->doc, "data.validation", GM_INVALID, err,

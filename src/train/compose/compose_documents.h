@@ -30,6 +30,8 @@ struct gm_seq_loss {
     uint64_t truncated, dropped, records;
 };
 struct gm_seq_loss gm_composed_seq_loss(const struct gm_composed *composed, uint64_t seq);
+/* No "seq" that the user has not set may truncate or drop a larger share of the records. */
+enum { GM_SEQ_LOSS_PERCENT = 1 };
 enum { GM_SEQ_LOSS_CHARS = 128 };
 /* Writes the loss as a phrase, such as "truncates 5 and drops 1 of 900 records". */
 const char *gm_seq_loss_text(char out[static GM_SEQ_LOSS_CHARS], struct gm_seq_loss loss);

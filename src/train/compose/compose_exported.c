@@ -8,14 +8,15 @@
 
 enum gm_status gm_compose_fields_import(struct gm_blob_store *store,
                                         const struct gm_exported *graph, const char *x_path,
-                                        const char *y_path, struct gm_dataset *out,
-                                        struct gm_error *err)
+                                        const char *y_path, enum gm_finite_rule finite,
+                                        struct gm_dataset *out, struct gm_error *err)
 {
     struct gm_array_span spans[GM_EXPORTED_ARRAYS][GM_EXPORTED_FIELDS_MAX];
     struct gm_array_needs needs[GM_EXPORTED_ARRAYS];
     uint32_t counts[GM_EXPORTED_ARRAYS] = {0};
     for (int i = 0; i < GM_EXPORTED_ARRAYS; i++) {
-        needs[i] = (struct gm_array_needs){.desc = graph->arrays[i], .spans = spans[i]};
+        needs[i] =
+            (struct gm_array_needs){.desc = graph->arrays[i], .spans = spans[i], .finite = finite};
         /* The default span covers the single column of an array that has no fields. */
         spans[i][0] = (struct gm_array_span){.end = 1, .limit = UINT32_MAX, .may_omit = true};
     }

@@ -10,8 +10,8 @@
    checks their ids and labels. */
 enum gm_status gm_compose_fields_import(struct gm_blob_store *store,
                                         const struct gm_exported *graph, const char *x_path,
-                                        const char *y_path, struct gm_dataset *out,
-                                        struct gm_error *err) GM_MUST_USE;
+                                        const char *y_path, enum gm_finite_rule finite,
+                                        struct gm_dataset *out, struct gm_error *err) GM_MUST_USE;
 
 /* Hashes the layout of the graph's input rows: their types, fields and columns. Graphs that differ
    only in their tensors and nodes get the same hash, and so can read the same records. */

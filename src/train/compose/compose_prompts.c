@@ -95,7 +95,9 @@ static enum gm_status prompts_split(struct gm_composed *out, bool skips, struct 
     const size_t count = gm_prompts_count(&prompts->read);
     uint64_t *digests = gm_mem_new(count, sizeof *digests);
     bool *held = gm_mem_new(count, sizeof *held);
-    const struct gm_prompt_split_rules rules = {held, skips && job->train.seq == 0};
+    const struct gm_prompt_split_rules rules = {
+        held, prompts->validation_first > 0 ? prompts->validation_first : count,
+        skips && job->train.seq == 0};
     enum gm_status status = digests != NULL && held != NULL
                                 ? held_out_prompts_mark(out, digests, held, err)
                                 : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
@@ -187,6 +189,7 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
         .rules = prompt_rules_choose(job),
         .long_advice = job->grpo.only_answers ? NULL : "; \"version\": 3 skips such prompts",
         .rewarded = !job->grpo.only_answers,
+        .allowed = job->allowed,
         .takes_long = job->traits->skips_long_prompts && !job->grpo.only_answers,
         .positions = job->train.seq != 0 ? (uint32_t)gm_u64_min(job->train.seq + 1, most) : most,
         .thread_count = job->source.thread_count,

@@ -21,6 +21,7 @@ enum {
     STOPPING_EVALUATIONS_MIN = 10,
     EVALUATIONS_MAX = 100,
 };
+enum { LEAK_PERCENT = 5 };
 /* An evaluation task may be larger than a gradient task by this factor, because it keeps nothing
    for a backward pass. */
 static const double TASK_GROWTH = 1.25;
@@ -56,12 +57,39 @@ static enum gm_status held_out_share_mark(const struct gm_job *job,
     return GM_OK;
 }
 
+static enum gm_status leak_refuse(const struct gm_job *job, uint64_t leaked, uint64_t count,
+                                  struct gm_error *err)
+{
+    (void)gm_json_fail(job->doc, "data.validation", GM_INVALID, err,
+                       "%" PRIu64 " of the %" PRIu64 " validation samples are also trained on, "
+                       "which hides overfitting; validate on other data, or set this to 0",
+                       leaked, count);
+    return gm_check_refuse(GM_CHECK_LEAKED_VALIDATION, err);
+}
+
+/* Takes the samples that are also trained on out of the validation set, where they would reward
+   overfitting. Before version 3, the job's version fixes which samples a share has. */
+static enum gm_status leaks_clear(struct gm_composed *out, const struct gm_split_samples *all,
+                                  bool *held, struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    uint64_t *cleared = &out->split.unheld_count;
+    if ((job->allowed & GM_CHECK_LEAKED_VALIDATION) != 0 ||
+        (job->data.held_out != GM_HELD_OUT_FILES && !job->traits->keeps_repeats_together))
+        return GM_OK;
+    GM_TRY(gm_repeats_leaks_clear(all->digests, held, all->end, cleared, err));
+    return *cleared > 0 && memchr(held, true, all->end) == NULL
+               ? leak_refuse(job, *cleared, *cleared, err)
+               : GM_OK;
+}
+
 enum gm_status gm_compose_held_out_mark(struct gm_composed *out, const struct gm_split_samples *all,
                                         bool *held, struct gm_error *err)
 {
     GM_TRY(held_out_share_mark(out->job, all, held, err));
     memset(held + all->count, true, all->end - all->count);
     out->split = (struct gm_job_split){.sample_count = all->end};
+    GM_TRY(leaks_clear(out, all, held, err));
     for (uint64_t i = 0; i < all->count; i++)
         out->split.held_count += held[i];
     return gm_repeats_count(all->digests, held, all->end, &out->split.repeats, err);
@@ -118,6 +146,10 @@ enum gm_status gm_compose_joined_repeats_check(struct gm_composed *out,
         gm_repeats_count(documents->digests, held, documents->end, &repeats, err);
     gm_mem_free(held);
     GM_TRY(status);
+    /* A joined document cannot be taken out of its rows. */
+    if ((out->job->allowed & GM_CHECK_LEAKED_VALIDATION) == 0 &&
+        gm_check_share_exceeds(repeats.leaked, documents->end - documents->count, LEAK_PERCENT))
+        return leak_refuse(out->job, repeats.leaked, documents->end - documents->count, err);
     if (out->job->data.held_out == GM_HELD_OUT_FILES)
         out->split.repeats.leaked = repeats.leaked;
     else if (repeats.repeated > 0 && out->split.held_count > 0)
@@ -133,7 +165,7 @@ enum gm_status gm_compose_joined_repeats_check(struct gm_composed *out,
 enum gm_status gm_compose_validation_hold_out(struct gm_composed *out,
                                               const struct gm_samples *training,
                                               const struct gm_samples *files, uint32_t *numbers,
-                                              struct gm_error *err)
+                                              uint32_t *file_numbers, struct gm_error *err)
 {
     const uint32_t count = (uint32_t)(gm_samples_count(training) / sequences_per_sample(out->job));
     bool *held;
@@ -142,6 +174,11 @@ enum gm_status gm_compose_validation_hold_out(struct gm_composed *out,
     uint32_t next[2] = {0, count - (uint32_t)out->split.held_count};
     for (uint32_t i = 0; status == GM_OK && i < count; i++)
         numbers[next[held[i]]++] = i;
+    const uint32_t file_count = (uint32_t)(out->split.sample_count - count);
+    for (uint32_t i = file_count, at = file_count; status == GM_OK && i-- > 0;) {
+        if (held[count + i])
+            file_numbers[--at] = i;
+    }
     gm_mem_free(held);
     if (status == GM_OK && out->split.held_count == count)
         return gm_json_fail(out->job->doc, "data.validation", GM_INVALID, err,

@@ -36,10 +36,12 @@ enum gm_status gm_compose_held_out_samples_mark(struct gm_composed *out,
 enum gm_status gm_compose_joined_repeats_check(struct gm_composed *out,
                                                const struct gm_split_samples *documents,
                                                struct gm_error *err) GM_MUST_USE;
-/* Fills `numbers` with the indexes of the training files' samples, the held-out ones last. */
+/* Fills `numbers` with the indexes of the training files' samples, the held-out ones last, and the
+   end of `file_numbers` with those of the validation files' samples that are held out. */
 enum gm_status gm_compose_validation_hold_out(struct gm_composed *out,
                                               const struct gm_samples *training,
                                               const struct gm_samples *files, uint32_t *numbers,
+                                              uint32_t *file_numbers,
                                               struct gm_error *err) GM_MUST_USE;
 
 /* ---- evaluations ---- */

@@ -164,7 +164,7 @@ static enum gm_status base_inspect(struct gm_composed *out, const struct gm_weig
     struct gm_job *job = out->job;
     if (job->from != NULL)
         GM_TRY(gm_fingerprint_compare(base, job->model.base, job->from, &job->warnings, err));
-    return gm_untrained_rows_warn(out, base, err);
+    return gm_untrained_rows_check(out, base, err);
 }
 
 /* Imports the frozen and the initial weights. Under an exact profile, frozen weights keep their

@@ -74,6 +74,9 @@ static void repeats_warn(const struct gm_composed *composed, const struct tellin
         : !job->traits->keeps_repeats_together
             ? "remove the repeats, or use \"version\": 3, which keeps them on one side"
             : "remove the repeats, or draw the share with \"shuffle\": true";
+    if (split->unheld_count > 0)
+        say(to, GM_WARNING "%" PRIu64 " %s%s left out of the validation set for being trained on",
+            split->unheld_count, unit, split->unheld_count == 1 ? " is" : "s are");
     if (split->repeats.leaked > 0)
         say(to,
             GM_WARNING "%" PRIu64 " validation %s%s also trained on, which hides overfitting; %s",

@@ -1,10 +1,9 @@
 #include "train/compose/untrained_rows.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "base/mem.h"
+#include "base/text.h"
 #include "model/adapter.h"
+#include "model/job/job_adapter.h"
 
 enum { SAMPLES = 512 };
 
@@ -68,31 +67,52 @@ static enum gm_status row_untrained_check(const struct head *head, uint64_t id, 
     return GM_OK;
 }
 
-static enum gm_status special_tokens_check(const struct gm_composed *composed, struct head *head,
+static enum gm_status untrained_token_report(struct gm_composed *composed,
+                                             const struct gm_text_mark *mark, struct gm_error *err)
+{
+    const struct gm_text_facts *text = &composed->text;
+    struct gm_job *job = composed->job;
+    const bool stops =
+        mark->id == (text->turn_end != GM_TOKEN_NONE ? text->turn_end : text->text_end);
+    char kinds[256] = "";
+    json_t *modules = gm_job_default_modules(composed->model->base);
+    for (size_t i = 0; i < json_array_size(modules); i++)
+        gm_text_append(kinds, sizeof kinds, "\"%.20s\", ",
+                       json_string_value(json_array_get(modules, i)));
+    json_decref(modules);
+    struct gm_error why;
+    (void)gm_error_set(
+        &why, GM_INVALID,
+        "this adapter cannot learn to write %s%s, because the base has an untrained row "
+        "for that token; take an instruction-tuned base, or in a new adapter set "
+        "\"adapter.modules\" to [%s\"lm_head\"] or \"adapter.modules_to_save\" to "
+        "[\"lm_head\"], which vLLM serves only merged",
+        mark->name, stops ? ", and so to stop" : "", kinds);
+    if (!stops || (job->allowed & GM_CHECK_NO_STOP) != 0) {
+        gm_warn(&job->warnings, "%s", why.text);
+        return GM_OK;
+    }
+    const enum gm_status status = gm_check_refuse(GM_CHECK_NO_STOP, &why);
+    composed->cannot_stop = why;
+    return job->source.is_draft ? GM_OK : gm_error_set(err, status, "%s", why.text);
+}
+
+static enum gm_status special_tokens_check(struct gm_composed *composed, struct head *head,
                                            struct gm_error *err)
 {
-    char kinds[256] = "", kind[GM_PARAM_NAME_MAX + 1];
-    for (uint32_t i = 0; gm_adapter_linear_name_at(composed->model->base, i, kind); i++)
-        (void)snprintf(kinds + strlen(kinds), sizeof kinds - strlen(kinds), "\"%.20s\", ", kind);
     GM_TRY(head_statistics_sample(head, err));
     for (uint32_t i = 0; i < composed->text.mark_count; i++) {
         const struct gm_text_mark *mark = &composed->text.marks[i];
         bool untrained;
         GM_TRY(row_untrained_check(head, mark->id, &untrained, err));
         if (untrained)
-            gm_warn(
-                &composed->job->warnings,
-                "this adapter cannot learn to write %s%s, because the base has an untrained row "
-                "for that token; take an instruction-tuned base, or in a new adapter set "
-                "\"adapter.modules\" to [%s\"lm_head\"] or \"adapter.modules_to_save\" to "
-                "[\"lm_head\"], which vLLM serves only merged",
-                mark->name, mark->id == composed->text.turn_end ? ", and so to stop" : "", kinds);
+            GM_TRY(untrained_token_report(composed, mark, err));
     }
     return GM_OK;
 }
 
-enum gm_status gm_untrained_rows_warn(const struct gm_composed *composed,
-                                      const struct gm_weights *base, struct gm_error *err)
+enum gm_status gm_untrained_rows_check(struct gm_composed *composed, const struct gm_weights *base,
+                                       struct gm_error *err)
 {
     const struct gm_model *model = base->model;
     if (composed->text.mark_count == 0)

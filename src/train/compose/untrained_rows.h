@@ -6,10 +6,9 @@
 
 #include "train/compose/compose.h"
 
-/* Warns about each token that counts in the job's loss but has an untrained row in the base model.
-   It reads only a few hundred rows of weights. */
-enum gm_status gm_untrained_rows_warn(const struct gm_composed *composed,
-                                      const struct gm_weights *base,
-                                      struct gm_error *err) GM_MUST_USE;
+/* Warns about each token that counts in the job's loss but has an untrained row in the base model,
+   and refuses the job if that token ends its answers. It reads a few hundred rows of weights. */
+enum gm_status gm_untrained_rows_check(struct gm_composed *composed, const struct gm_weights *base,
+                                       struct gm_error *err) GM_MUST_USE;
 
 #endif

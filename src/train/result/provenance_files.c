@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/input/lfs_pointer.h"
 #include "base/mem.h"
 #include "base/os/file_name.h"
 #include "data/files.h"
@@ -147,7 +148,7 @@ static const char *git_change_hint(const char *folder, const char *name)
 {
     char head[HEAD_BYTES + 1];
     head_read(folder, name, head);
-    if (strstr(head, "version https://git-lfs.") == head)
+    if (strstr(head, GM_LFS_POINTER_START) == head)
         return "; it is a pointer of Git LFS, and `git lfs pull` fetches the file";
     return strstr(head, "\r\n") != NULL ? "; its lines end in CRLF, as after Git's core.autocrlf"
                                         : "";

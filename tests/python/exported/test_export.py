@@ -339,7 +339,7 @@ def test_the_accuracy_over_tokens_is_that_of_pytorch():
         return pytest.approx(right.sum().item() / mask.sum().item())
 
     job, before = gradmill.export(model, rows, validation=rows, out="job"), accuracy()
-    run = gradmill.train(job, out="result", steps=20, lr=0.02)
+    run = gradmill.train(job, out="result", steps=20, lr=0.02, allow=["leaked_validation"])
     run.load_into(model)
     found = gradmill.evaluate(run, job)["metrics"]["token_accuracy"]
     assert (found["base"], found["result"]) == (before, accuracy())

@@ -139,7 +139,8 @@ def test_other_changes_need_version_2(tiny, caplog, row, first, second):
 def test_doubtful_prompts_stay_as_they_are_with_a_warning(tiny, caplog):
     quoted = json.dumps(FOG) + " Who asks? [one word]"
     assert prompt(tiny, {"prompt": quoted}, version=1) == quoted
-    assert prompt(tiny, {"text": "2+2? 4", "answer": "4", "label": False}, version=2) == "2+2? 4"
+    solved = {"text": "2+2? 4", "answer": "4", "label": False}
+    assert prompt(tiny, solved, version=2, allow=["solved_prompts"]) == "2+2? 4"
     assert "bypasses it" in caplog.text and "own answer or solution" in caplog.text
 
 
@@ -165,7 +166,9 @@ def test_a_few_long_prompts_are_skipped(tiny, caplog):
 
 def test_an_untrained_end_mark_is_named(caplog):
     tiny_chat.model("blank", head=lambda rows: rows.__setitem__(258, [0] * tiny_chat.WIDTH))
-    prompt("blank", {"prompt": FOG}, adapter={})
+    with pytest.raises(gradmill.InputError, match=r'; allow=\["no_stop"\] trains anyway'):
+        prompt("blank", {"prompt": FOG}, adapter={})
+    prompt("blank", {"prompt": FOG}, adapter={}, allow=["no_stop"])
     assert "cannot learn to write <|im_end|>" in caplog.text
 
 
@@ -224,9 +227,9 @@ def test_a_prompt_that_is_templated_already_is_pointed_out(tiny, caplog, version
     prompt(tiny, {"text": ASKED}, version=version)
     prompt(tiny, {"text": "Fog?"}, version=version, chat=True)
     assert "its solution" not in caplog.text and "twice" not in caplog.text
-    prompt(tiny, {"text": f"{ASKED}4<|im_end|>\n"}, version=version)
+    prompt(tiny, {"text": f"{ASKED}4<|im_end|>\n"}, version=version, allow=["solved_prompts"])
     assert "may contain its solution" in caplog.text
-    prompt(tiny, {"prompt": ASKED}, version=version, chat=True)
+    prompt(tiny, {"prompt": ASKED}, version=version, chat=True, allow=["template_twice"])
     assert "applied twice" in caplog.text
 
 

@@ -28,6 +28,7 @@ def test_grpo_is_ranked_by_reward_and_goes_on_after_its_reward_has_failed(market
     objective = {"name": "grpo", "answers": 4, "tokens": 6}
     job = {"base": base, "data": rows, "adapter": {"rank": 2}, "objective": objective}
     job |= {"version": 2, "validation": rows[:2], "steps": 2, "batch": 8}
+    job |= {"allow": ["leaked_validation"]}
     job |= {"sweep": {"lr": [1e-5, 0.3]}, "out": "runs", "budget": 5}
 
     def letters(completions, **_):

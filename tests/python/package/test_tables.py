@@ -229,8 +229,8 @@ def test_results_of_the_first_format_replay_from_their_tables(tmp_path, monkeypa
     job = {"columns": {"instruction": "price", "output": "note"}, "validation": 0}
     new = gradmill.init("base", "a.parquet", **job)
     assert new["job"]["data"]["path"] != old and "<not text>" not in json.dumps(new["dry_run"])
-    events = []
-    gradmill.init("base", old, out="old.json", on_event=events.append, **job)
-    assert "earlier releases wrote" in json.dumps(events)
+    with pytest.raises(gradmill.InputError, match="earlier releases wrote.*missing_values"):
+        gradmill.init("base", old, out="old.json", **job)
+    gradmill.init("base", old, out="old.json", allow=["missing_values"], **job)
     gradmill.train(base="base", data="a.parquet", steps=1, batch=2, out="new", **job)
     assert gradmill.verify("new", base="base", data="a.parquet", replay="all")["level"] == "all"
