@@ -86,6 +86,8 @@ static bool settings_adopt(json_t *job, const json_t *recorded)
         (void)json_object_del(job, names[i]);
         failed |= value != NULL && json_object_set(job, names[i], value) != 0;
     }
+    if (json_object_get(job, "allow") == NULL)
+        (void)json_object_set(job, "allow", json_object_get(recorded, "allow"));
     (void)json_object_del(data, "validation");
     if (json_object_get(data, "validation_x") == NULL &&
         (json_is_number(share) || json_is_object(share)))
@@ -395,6 +397,7 @@ static enum gm_status job_evaluate(struct arrays *a, const char *path, struct gm
     char *text = NULL;
     GM_TRY(job_read(a, path, &text, err));
     source.text = text;
+    source.rules.allows_all = gm_job_recorded_rules(a->made.job, "").allows_all;
     const enum gm_status status =
         gm_job_outline_visit(a->call, &source, composed_job_evaluate, a, err);
     gm_mem_free(text);
