@@ -116,6 +116,9 @@ class Continuing(Case):
             ("merged", "another adapter merged in"),
         ]:
             job(adapter={"from": "first"}, model={"base": base})
+            self.run_("train", "job.json", "--out", "second", code=3)
+            self.saw(phrase)
+            job(adapter={"from": "first"}, model={"base": base}, allow="other_base")
             self.dry()
             self.saw(phrase)
             self.run_("generate", "first", "--base", base, "--prompt", "a", "--tokens", "1")

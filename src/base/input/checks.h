@@ -27,7 +27,8 @@ enum gm_check {
     GM_CHECK_UNQUANTIZED_BASE = 1 << 13,
     GM_CHECK_NON_FINITE = 1 << 14,
     GM_CHECK_LFS_POINTERS = 1 << 15,
-    GM_CHECKS_ALL = (1 << 16) - 1
+    GM_CHECK_OTHER_BASE = 1 << 16,
+    GM_CHECKS_ALL = (1 << 17) - 1
 };
 
 /* Returns the name of one check in "allow". */
@@ -37,7 +38,8 @@ static inline const char *gm_check_name(uint32_t check)
         "bad_labels",        "blank_answers",    "missing_values",    "messages_as_text",
         "pair_turns",        "template_twice",   "template_mismatch", "no_stop",
         "untyped_arguments", "solved_prompts",   "raw_text",          "truncation",
-        "leaked_validation", "unquantized_base", "non_finite",        "lfs_pointers"};
+        "leaked_validation", "unquantized_base", "non_finite",        "lfs_pointers",
+        "other_base"};
     _Static_assert((1 << sizeof names / sizeof *names) - 1 == GM_CHECKS_ALL, "each has a name");
     size_t index = 0;
     while (check >> index > 1)

@@ -162,8 +162,11 @@ static enum gm_status base_inspect(struct gm_composed *out, const struct gm_weig
                                    struct gm_error *err)
 {
     struct gm_job *job = out->job;
-    if (job->from != NULL)
-        GM_TRY(gm_fingerprint_compare(base, job->model.base, job->from, &job->warnings, err));
+    struct gm_warnings *notes = (job->allowed & GM_CHECK_OTHER_BASE) != 0 ? &job->warnings : NULL;
+    const enum gm_status status =
+        job->from != NULL ? gm_fingerprint_compare(base, job->model.base, job->from, notes, err)
+                          : GM_OK;
+    GM_TRY(status == GM_INVALID ? gm_check_refuse(GM_CHECK_OTHER_BASE, err) : status);
     return gm_untrained_rows_check(out, base, err);
 }
 
