@@ -56,15 +56,27 @@ static bool is_segment_faster(const struct gm_broker *broker, const struct gm_br
                                shard_ms(job, supply->idle_rate), job->recipe.shard_count);
 }
 
+static bool has_accepted_shard(const struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->task_count; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        if (task->id.kind == GM_TASK_GRADIENT && task->id.step == job->step &&
+            task->state == GM_BROKER_ACCEPTED)
+            return true;
+    }
+    return false;
+}
+
 /* Whether to abandon a step that has begun in shards. It always is if no trusted worker can confirm
    them, as they would wait forever. In either case, shards under way get time to earn their pay
-   first. */
+   first. The buyer has paid for accepted shards, so they outlast a trusted worker's short absence,
+   as after a restart. */
 static bool should_abandon_step(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     if (job->segments.supply.replayable)
         return is_segment_faster(broker, job) && !gm_broker_job_awaits_tasks(broker, job);
     return broker->event->now.mono_ms - job->step_mono_ms >= broker->config.lease_ms_min ||
-           !gm_broker_job_awaits_work(broker, job);
+           (!gm_broker_job_awaits_work(broker, job) && !has_accepted_shard(job));
 }
 
 enum gm_status gm_broker_takeover_tick(struct gm_broker *broker, struct gm_broker_job *job)
