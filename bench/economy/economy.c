@@ -134,10 +134,11 @@ static void escrow_release(const struct market *market, struct provider *one)
     const uint64_t freed = one->escrow.released - before;
     if (freed == 0)
         return;
-    const uint64_t fee = freed / GM_PPM * market->terms.fee_ppm;
+    const struct gm_broker_fees fees = gm_broker_fees_of(&market->terms);
+    const uint64_t fee = freed / GM_PPM * fees.fee_ppm;
     const uint64_t wanted = (uint64_t)((double)one->wanted * (double)freed / (double)held);
     const struct gm_broker_fee split =
-        gm_broker_fee_split(&market->terms, fee, freed, held, one->bond, wanted);
+        gm_broker_fee_split(&fees, fee, freed, held, one->bond, wanted);
     one->wanted -= wanted;
     one->profit += (double)(freed - fee + split.back);
 }

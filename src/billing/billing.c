@@ -56,15 +56,17 @@ enum gm_status gm_billing_credits_move(struct gm_buyer *buyer, struct gm_error *
 
 /* ---- payouts on a blockchain ---- */
 
-/* Whether the payout address is one of the contracts in the broker's terms. Chains with the same
-   address size count as one, since a contract's address on one EVM chain is nobody's wallet on
-   another either. */
+/* Whether the payout address is one of the contracts or tokens in the broker's terms. Chains with
+   the same address size count as one, since a contract's address on one EVM chain is nobody's
+   wallet on another either. */
 static bool is_broker_contract(const struct gm_terms *terms, const struct gm_payout_token *payout)
 {
     const size_t size_bytes = gm_chain_address_bytes(payout->chain);
     for (size_t i = 0; i < terms->contract_count; i++) {
-        if (gm_chain_address_bytes(terms->contracts[i].chain) == size_bytes &&
-            memcmp(terms->contracts[i].address, payout->address, size_bytes) == 0)
+        const struct gm_chain_contract *contract = &terms->contracts[i];
+        if (gm_chain_address_bytes(contract->chain) == size_bytes &&
+            (memcmp(contract->address, payout->address, size_bytes) == 0 ||
+             memcmp(contract->token, payout->address, size_bytes) == 0))
             return true;
     }
     return false;
@@ -81,8 +83,8 @@ static enum gm_status payout_address_check(struct gm_buyer *buyer,
     if ((terms.has_held && is_broker_contract(&terms.held.terms, payout)) ||
         (terms.has_next && is_broker_contract(&terms.next.terms, payout)))
         return gm_error_set(err, GM_INVALID,
-                            "%s: this is the broker's own contract or mint, where the pay would be "
-                            "lost: name your wallet",
+                            "%s: this is the broker's own contract or mint, or its token, where "
+                            "the pay would be lost: name your wallet",
                             buyer->value);
     return GM_OK;
 }

@@ -1,14 +1,14 @@
 gm_library(NAME gm_broker FOLDER broker
-  SOURCES broker.c decode.c flush.c heartbeat.c hello.c partitions.c restore.c
-    migrate.c migrate_19.c migrate_protocol.c
-    billing/anonymous.c
+  SOURCES broker.c decode.c flush.c heartbeat.c hello.c options.c partitions.c restore.c
+    migrate.c migrate_19.c migrate_21.c migrate_protocol.c
+    billing/anonymous.c billing/origin.c
     billing/stake.c billing/budget.c billing/credits.c billing/history.c billing/income.c billing/ledger.c
     billing/pay.c billing/payout.c billing/price.c billing/request.c billing/settle.c billing/terms.c
     devices/base_allowance.c devices/choice.c devices/clones.c devices/fit.c devices/groups.c devices/pairs.c devices/rate.c devices/second_key.c
     devices/disk_turns.c devices/failures.c devices/machines.c devices/presence.c devices/siblings.c devices/sites.c devices/uplink.c
     jobs/access.c jobs/ban.c jobs/blob_grants.c jobs/capacity_task.c jobs/checkpoints.c jobs/job.c jobs/job_end.c
     jobs/job_open.c jobs/kept_results.c jobs/lease.c jobs/loss_curve.c jobs/recheck.c jobs/segment_end.c
-    jobs/lost_disputes.c jobs/share.c jobs/takeover.c jobs/task_inputs.c jobs/unanswered.c jobs/upload_cap.c
+    jobs/lost_disputes.c jobs/retention.c jobs/share.c jobs/takeover.c jobs/task_inputs.c jobs/unanswered.c jobs/upload_cap.c
     members/admitted.c members/change.c members/expel.c members/invitations.c members/names.c members/records.c
     members/requests.c members/rules.c
     report/curve.c report/explain.c report/info.c report/listing.c report/metrics.c report/offers.c

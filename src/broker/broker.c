@@ -30,11 +30,13 @@
 #include "broker/jobs/loss_curve.h"
 #include "broker/jobs/lost_disputes.h"
 #include "broker/jobs/recheck.h"
+#include "broker/jobs/retention.h"
 #include "broker/members/admitted.h"
 #include "broker/members/expel.h"
 #include "broker/members/records.h"
 #include "broker/members/requests.h"
 #include "broker/migrate.h"
+#include "broker/options.h"
 #include "broker/partitions.h"
 #include "broker/report/explain.h"
 #include "broker/report/info.h"
@@ -113,10 +115,16 @@ enum gm_status gm_broker_new(const struct gm_broker_config *config, struct gm_br
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the broker");
     broker->config = *config;
     broker->wanted = *config;
+    gm_broker_config_init(&broker->stored);
     broker->roster.closed = config->access != GM_ACCESS_OPEN;
     broker->audience = gm_key_thumbprint(&config->key->public_key);
     *out = broker;
     return GM_OK;
+}
+
+const struct gm_broker_config *gm_broker_config_of(const struct gm_broker *broker)
+{
+    return &broker->config;
 }
 
 void gm_broker_free(struct gm_broker *broker)
@@ -189,6 +197,7 @@ static void lease_resume(const struct gm_broker_config *config, struct gm_broker
 enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_time now,
                                      struct gm_error *err)
 {
+    GM_TRY(gm_broker_options_restore(broker, err));
     GM_TRY(gm_broker_terms_restore(broker, err));
     for (size_t i = 0; i < broker->job_count; i++) {
         broker->jobs[i]->begun_mono_ms = now.mono_ms;
@@ -282,6 +291,8 @@ static enum gm_status money_request(struct gm_broker *broker, const struct gm_me
         return gm_broker_settle(broker, &message->settle);
     case GM_MESSAGE_REQUEST_ASK:
         return gm_broker_request_ask(broker, &message->request_ask);
+    case GM_MESSAGE_FETCHED:
+        return gm_broker_fetched(broker, &message->fetched);
     case GM_MESSAGE_BOND:
         return gm_broker_stake_ask(broker, &message->bond);
     default:
@@ -485,6 +496,7 @@ static enum gm_status reconcile(struct gm_broker *broker)
     GM_TRY(gm_broker_disputes_reconcile(broker));
     GM_TRY(gm_broker_restore_reconcile(broker));
     GM_TRY(gm_broker_migration_finish(broker));
+    GM_TRY(gm_broker_options_store(broker));
     GM_TRY(gm_broker_members_begin(broker));
     return gm_broker_expel(broker);
 }

@@ -32,6 +32,7 @@ struct gm_broker_blobs {
                            size_t size_bytes);
     void (*usage)(void *ctx, uint64_t *used_bytes, uint64_t *max_bytes); /* 0: no maximum */
     struct gm_blob_lookup lookup;                                        /* recipes and programs */
+    bool (*is_disk_short)(void *ctx); /* their file system is nearly full; NULL: it never is */
 };
 
 /* Reads of the ledger's past, which is not held in memory. */
@@ -124,7 +125,12 @@ struct gm_broker_config {
     /* This broker's partition, from 1, and their number; 0 of 0: the market has no partitions.
      */
     uint32_t partition, partition_count;
+    /* Bit i says that gm_broker_kept_option(i) was not given, and so keeps its stored value. */
+    uint32_t kept_options;
 };
+
+/* The name of an option that a broker keeps over a restart, such as "--fee"; NULL: no more. */
+const char *gm_broker_kept_option(size_t index);
 
 enum { GM_BROKER_PARTITIONS_MAX = 16, GM_BROKER_LOG_TEXT_SIZE = 256 };
 
@@ -220,6 +226,9 @@ struct gm_broker;
 enum gm_status gm_broker_new(const struct gm_broker_config *config, struct gm_broker **out,
                              struct gm_error *err) GM_MUST_USE;
 void gm_broker_free(struct gm_broker *broker); /* NULL is allowed */
+
+/* The configuration of a loaded broker, with the options and terms that it has kept. */
+const struct gm_broker_config *gm_broker_config_of(const struct gm_broker *broker);
 
 /* Trouble with the disk, or a lack of files or memory: it is waited for, and ends no job. */
 bool gm_broker_passes(enum gm_status status);

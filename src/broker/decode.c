@@ -5,8 +5,10 @@
 #include "broker/billing/stake.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/members/records.h"
+#include "broker/options.h"
 #include "broker/restore.h"
 #include "broker/state/devices.h"
+#include "broker/state/records/codec.h"
 #include "broker/state/records/schemas.h"
 #include "broker/state/segment/dispute_records.h"
 #include "broker/state/segment/feeds.h"
@@ -118,9 +120,9 @@ static enum gm_status lease_load(struct gm_broker *broker, const struct gm_entry
         gm_lease_token_open(&token, (struct gm_bytes){lease->token.data, lease->token.size_bytes},
                             NULL) == GM_OK)
         (void)gm_profile_find(token.profile, &lease->chain.profile);
-    return gm_cbor_map_try_key(r, GM_BROKER_LEASE_SEGMENT_KEY)
-               ? gm_broker_segment_read(broker, lease, r)
-               : GM_OK;
+    if (gm_cbor_map_try_key(r, GM_BROKER_LEASE_SEGMENT_KEY))
+        GM_TRY(gm_broker_segment_read(broker, lease, r));
+    return gm_schema_pairs_read(gm_broker_lease_last_fields, lease, r);
 }
 
 static enum gm_status worker_load(struct gm_broker *broker, const struct gm_entry_key *key,
@@ -175,13 +177,20 @@ static enum gm_status account_load(struct gm_broker *broker, const struct gm_ent
 static enum gm_status lot_load(struct gm_broker *broker, const struct gm_entry_key *key,
                                struct gm_cbor_reader *r)
 {
-    struct gm_broker_lot *lot;
-    struct gm_key_public worker;
-    GM_TRY(key_size_check(key, GM_KEY_SIZE + 8 + GM_ID_BYTES, r->err));
-    memcpy(worker.bytes, key->bytes, GM_KEY_SIZE);
-    const struct gm_broker_id job = gm_broker_id_of(key->bytes + GM_KEY_SIZE + 8);
-    const uint64_t day = (uint64_t)key_u32(key, GM_KEY_SIZE) << 32 | key_u32(key, GM_KEY_SIZE + 4);
-    GM_TRY(gm_broker_lot_add(broker, &worker, day, &job, &lot));
+    enum { AT_JOB = GM_KEY_SIZE + 8, AT_FEES = AT_JOB + GM_ID_BYTES, FEES_BYTES = 24 };
+    struct gm_broker_lot *lot, name = {.fees.known = key->size_bytes != AT_FEES};
+    GM_TRY(key_size_check(key, AT_FEES + (name.fees.known ? FEES_BYTES : 0), r->err));
+    memcpy(name.key.bytes, key->bytes, GM_KEY_SIZE);
+    name.day = (uint64_t)key_u32(key, GM_KEY_SIZE) << 32 | key_u32(key, GM_KEY_SIZE + 4);
+    name.job = gm_broker_id_of(key->bytes + AT_JOB);
+    if (name.fees.known)
+        name.fees = (struct gm_broker_fees){.known = true,
+                                            .fee_ppm = key_u32(key, AT_FEES),
+                                            .burn_ppm = key_u32(key, AT_FEES + 4),
+                                            .stake_ppm = key_u32(key, AT_FEES + 8),
+                                            .demand_ppm = key_u32(key, AT_FEES + 12),
+                                            .base_price = gm_broker_key_number(key, AT_FEES + 16)};
+    GM_TRY(gm_broker_lot_add(broker, &name, &lot));
     return gm_schema_pairs_read(gm_broker_lot_fields, lot, r);
 }
 
@@ -239,6 +248,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_DEVICE] = gm_broker_device_load,
         [GM_ENTRY_FEED] = gm_broker_feed_load,
         [GM_ENTRY_DISPUTE] = gm_broker_dispute_record_load,
+        [GM_ENTRY_OPTIONS] = gm_broker_options_load,
         [GM_ENTRY_RESTORED] = gm_broker_restored_load,
         [GM_ENTRY_BAN_DUE] = gm_broker_ban_due_load,
     };

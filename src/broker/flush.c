@@ -3,6 +3,7 @@
 #include "broker/flush.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/members/records.h"
+#include "broker/options.h"
 #include "broker/state/checks/invariant.h"
 #include "broker/state/devices.h"
 #include "broker/state/query.h"
@@ -214,6 +215,7 @@ static enum gm_status all_put(struct flush *f)
     TABLE_PUT(f, broker->ledger.debts, broker->ledger.debt_count);
     TABLE_PUT(f, broker->ledger.orders, broker->ledger.order_count);
     GM_TRY(gm_broker_dispute_records_snapshot(broker, f->out));
+    GM_TRY(gm_broker_options_snapshot(broker, f->out));
     return gm_broker_members_snapshot(broker, f->out);
 }
 

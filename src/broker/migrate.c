@@ -6,7 +6,8 @@
 #include "trust/cbor/cbor.h"
 
 /* The steps, in the order of their versions. */
-static const struct gm_broker_migration_step *const steps[] = {&gm_broker_migration_19};
+static const struct gm_broker_migration_step *const steps[] = {&gm_broker_migration_19,
+                                                               &gm_broker_migration_21};
 enum { STEP_COUNT = sizeof steps / sizeof(const struct gm_broker_migration_step *) };
 
 /* ---- loading ---- */
@@ -91,6 +92,10 @@ enum gm_status gm_broker_migration_begin(struct gm_broker *broker)
         const struct gm_entry *entry = &migration->rewritten.entries[i];
         GM_TRY(entry->drop ? gm_broker_out_drop(broker->out, entry->key)
                            : gm_broker_out_put(broker->out, entry->key, entry->value));
+    }
+    for (size_t i = 0; i < STEP_COUNT; i++) {
+        if (steps[i]->version > migration->from.version && steps[i]->prepare != NULL)
+            GM_TRY(steps[i]->prepare(broker));
     }
     return migration->from.protocol == gm_protocol ? GM_OK : gm_broker_protocol_change(broker);
 }

@@ -339,4 +339,5 @@ static enum gm_status broker_repair(struct gm_broker *broker)
     return GM_OK;
 }
 
-const struct gm_broker_migration_step gm_broker_migration_19 = {19, entry_rewrite, broker_repair};
+const struct gm_broker_migration_step gm_broker_migration_19 = {19, entry_rewrite, broker_repair,
+                                                                NULL};

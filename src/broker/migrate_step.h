@@ -16,7 +16,7 @@ struct gm_broker_migration {
 };
 
 /* A step must leave alone what is already up to date, because a restore may mix the entries of two
-   versions. Either function may be NULL. */
+   versions. Any function may be NULL. */
 struct gm_broker_migration_step {
     uint64_t version; /* The step runs on stores below this version. */
     /* Sees every entry before it is loaded, and may replace or drop it. */
@@ -24,6 +24,8 @@ struct gm_broker_migration_step {
                               struct gm_error *err);
     /* Changes the loaded broker, with the same means as any event. */
     enum gm_status (*repair)(struct gm_broker *broker);
+    /* Does the same before a restore is reconciled, and so before any credits move. */
+    enum gm_status (*prepare)(struct gm_broker *broker);
 };
 
 /* These change the entry for the later steps, for the broker that loads it, and for the store. */
@@ -32,7 +34,7 @@ enum gm_status gm_broker_migration_replace(struct gm_broker *broker, struct gm_e
 enum gm_status gm_broker_migration_drop(struct gm_broker *broker,
                                         struct gm_entry *entry) GM_MUST_USE;
 
-extern const struct gm_broker_migration_step gm_broker_migration_19;
+extern const struct gm_broker_migration_step gm_broker_migration_19, gm_broker_migration_21;
 
 /* Releases the workers from all that they owe the broker, since a change of the protocol locks them
    out until their owners have upgraded. */

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "broker/billing/ledger.h"
+#include "broker/billing/origin.h"
 #include "broker/jobs/ban.h"
 #include "broker/members/records.h"
 #include "broker/state/mail.h"
@@ -23,7 +24,7 @@ enum { NOTICES_MS = 3000 };
 /* Books a transfer to or from another partition. Each partition has its own ledger, so the
    transparency log shows a withdrawal at the sender and a deposit at the receiver. */
 static enum gm_status credits_post(struct gm_broker *broker, const struct gm_key_public *key,
-                                   uint64_t nano, bool out, uint32_t partition)
+                                   uint64_t nano, bool out, const char *note, uint32_t partition)
 {
     const struct gm_account outside = gm_account_make(GM_ACCOUNT_OUTSIDE, NULL);
     const struct gm_account account = gm_broker_account_free(broker, key);
@@ -32,15 +33,15 @@ static enum gm_status credits_post(struct gm_broker *broker, const struct gm_key
         .move_count = 1,
         .moves = {{.from = out ? account : outside, .to = out ? outside : account, .nano = nano}},
     };
-    (void)snprintf(posting.note, sizeof posting.note, "%s the broker at desk %u",
-                   out ? "to" : "from", (unsigned)partition);
+    (void)snprintf(posting.note, sizeof posting.note, "%s%u", note, (unsigned)partition);
     return nano == 0 ? GM_OK : gm_broker_ledger_post(broker, &posting);
 }
 
 static enum gm_status transfer_send(struct gm_broker *broker, const struct gm_key_public *key,
-                                    uint64_t nano, uint32_t partition)
+                                    uint64_t nano, uint64_t unpaid_nano, uint32_t partition)
 {
-    struct gm_broker_mail give = {.kind = GM_MAIL_GIVE, .key = *key, .nano = nano};
+    struct gm_broker_mail give = {
+        .kind = GM_MAIL_GIVE, .key = *key, .nano = nano, .unpaid_nano = unpaid_nano};
     if (nano > 0)
         gm_broker_draw(broker, give.transfer.bytes, GM_ID_BYTES);
     return gm_broker_mail_send(broker, partition, &give);
@@ -51,8 +52,10 @@ static enum gm_status credit_request_serve(struct gm_broker *broker,
 {
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &want->key));
     const uint64_t nano = gm_u64_min(there, want->nano);
-    GM_TRY(credits_post(broker, &want->key, nano, true, partition));
-    return transfer_send(broker, &want->key, nano, partition);
+    const uint64_t unpaid_nano = gm_broker_unpaid_nano(broker, &want->key);
+    GM_TRY(credits_post(broker, &want->key, nano, true, "to the broker at desk ", partition));
+    return transfer_send(broker, &want->key, nano,
+                         unpaid_nano - gm_broker_unpaid_nano(broker, &want->key), partition);
 }
 
 /* Counts one partition's answer to a request for a key's credits. The outcome is cached only if the
@@ -70,10 +73,14 @@ static enum gm_status transfer_credit(struct gm_broker *broker, const struct gm_
                                       uint32_t partition)
 {
     const uint64_t nano = given->nano + given->repeated_nano;
+    const uint64_t unpaid_nano = gm_u64_min(given->unpaid_nano, nano);
     /* Credits that would exceed this ledger's limit are sent back to their partition. */
     if (nano > GM_BROKER_CREDITS_MAX_NANO - gm_broker_issued_nano(broker))
-        return transfer_send(broker, &given->key, nano, partition);
-    return credits_post(broker, &given->key, nano, false, partition);
+        return transfer_send(broker, &given->key, nano, unpaid_nano, partition);
+    GM_TRY(
+        credits_post(broker, &given->key, unpaid_nano, false, GM_BROKER_NOTE_EARNINGS, partition));
+    return credits_post(broker, &given->key, nano - unpaid_nano, false, "from the broker at desk ",
+                        partition);
 }
 
 static enum gm_status transfer_receive(struct gm_broker *broker, const struct gm_broker_mail *given,

@@ -326,6 +326,16 @@ enum gm_status gm_job_loss_explain(struct gm_market *market, const uint8_t id[st
     return status;
 }
 
+void gm_job_fetch_confirm(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                          uint64_t step)
+{
+    struct gm_message request = {.type = GM_MESSAGE_FETCHED, .fetched.step = step};
+    struct gm_error ignored;
+    memcpy(request.fetched.job, id, GM_ID_BYTES);
+    const enum gm_status status = gm_market_send_ok(market, &request, &ignored);
+    (void)status;
+}
+
 enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                  uint64_t first, struct gm_buf *out, struct gm_error *err)
 {

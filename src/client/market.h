@@ -186,6 +186,10 @@ enum gm_status gm_job_loss_explain(struct gm_market *market, const uint8_t id[st
 enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                  uint64_t first, struct gm_buf *out,
                                  struct gm_error *err) GM_MUST_USE;
+/* Tells the broker that the weights after `step` are safely stored, so that it may let an ended job
+   expire. A failure is ignored, since the job is then only kept longer. */
+void gm_job_fetch_confirm(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                          uint64_t step);
 /* The training loss of a point; NaN if there is none. */
 float gm_job_point_loss(struct gm_bytes points, uint32_t index);
 bool gm_job_view_has(const struct gm_job_view *view, enum gm_reason reason);

@@ -28,9 +28,9 @@ struct gm_msg_earnings_ask {
 struct gm_msg_earnings {
     /* These are the lifetime earnings and the pay in escrow, as in ACCOUNT. */
     uint64_t earned_nano, held_nano;
-    /* This is the fee taken so far. The fee on pay in escrow is still to come. */
-    uint64_t fee_nano;
-    uint64_t fee_ppm;
+    /* These are the fees taken so far, and those still to come on the pay in escrow. */
+    uint64_t fee_nano, held_fee_nano;
+    uint64_t fee_ppm;         /* This is the fee on new leases. */
     struct gm_bytes currency; /* text */
     uint64_t unix_s;          /* The series in `periods` go back from this time. */
     struct gm_bytes periods;  /* GM_INCOME_PERIODS amounts of 8 bytes, little endian */

@@ -243,6 +243,7 @@ static const struct gm_field share_fields[] = {KEY(share, key),
                                                UP_TO(share, unfunded, 1),
                                                END};
 static const struct gm_field cancel_fields[] = {ID(cancel, job), END};
+static const struct gm_field fetched_fields[] = {ID(fetched, job), U64(fetched, step), END};
 static const struct gm_field state_ask_fields[] = {ID(state_ask, job), U64(state_ask, step), END};
 static const struct gm_field state_info_fields[] = {
     U64(state_info, step), ROOT(state_info, recipe),
@@ -338,6 +339,7 @@ static const struct gm_field earnings_fields[] = {U64(earnings, earned_nano),
                                                   U64(earnings, disputes),
                                                   U64(earnings, disputed_nano),
                                                   U64(earnings, deadline_unix_s),
+                                                  U64(earnings, held_fee_nano),
                                                   END};
 static const struct gm_field load_ask_fields[] = {END};
 static const struct gm_field load_fields[] = {U64(load, devices),

@@ -152,6 +152,10 @@ struct gm_msg_state_ask {
        best. */
     uint64_t step;
 };
+struct gm_msg_fetched {
+    uint8_t job[GM_ID_BYTES];
+    uint64_t step; /* This is the step of STATE_INFO. */
+};
 struct gm_msg_state_info {
     uint64_t step;
     uint8_t recipe[GM_ROOT_BYTES];

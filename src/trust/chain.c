@@ -166,6 +166,12 @@ char *gm_chain_address_text(char out[GM_CHAIN_ADDRESS_CHARS], uint64_t chain,
     return out;
 }
 
+bool gm_chain_contract_names_token(const struct gm_chain_contract *contract)
+{
+    static const uint8_t none[GM_CHAIN_ADDRESS_MAX];
+    return memcmp(contract->token, none, sizeof none) != 0;
+}
+
 enum gm_status gm_chain_contract_parse(const char *text, struct gm_chain_contract *out,
                                        struct gm_error *err)
 {
@@ -181,8 +187,15 @@ enum gm_status gm_chain_contract_parse(const char *text, struct gm_chain_contrac
     memcpy(contract, second, contract_chars);
     GM_TRY(gm_chain_parse(chain, &out->chain, err));
     GM_TRY(gm_chain_address_parse(out->chain, contract, out->address, err));
-    return gm_text_u64("decimals", second + contract_chars + 1, 0,
-                       gm_chain_decimals_max(out->chain), &out->decimals, err);
+    const char *third = second + contract_chars + 1, *token = strchr(third, ':');
+    char decimals[GM_CHAIN_CHARS];
+    if (token != NULL && out->chain != GM_CHAIN_SOLANA) {
+        GM_TRY(gm_chain_address_parse(out->chain, token + 1, out->token, err));
+        (void)snprintf(decimals, sizeof decimals, "%.*s", (int)(token - third), third);
+        third = decimals;
+    }
+    return gm_text_u64("decimals", third, 0, gm_chain_decimals_max(out->chain), &out->decimals,
+                       err);
 }
 
 char *gm_chain_contract_text(char out[GM_CHAIN_CONTRACT_CHARS],
@@ -192,5 +205,8 @@ char *gm_chain_contract_text(char out[GM_CHAIN_CONTRACT_CHARS],
     (void)snprintf(
         out, GM_CHAIN_CONTRACT_CHARS, "%s:%s:%" PRIu64, gm_chain_text(chain, contract->chain),
         gm_chain_address_text(address, contract->chain, contract->address), contract->decimals);
+    if (gm_chain_contract_names_token(contract))
+        gm_text_append(out, GM_CHAIN_CONTRACT_CHARS, ":%s",
+                       gm_chain_address_text(address, contract->chain, contract->token));
     return out;
 }

@@ -10,7 +10,7 @@ enum {
     GM_CHAIN_ADDRESS_MAX = 32,
     GM_CHAIN_ADDRESS_CHARS = 45,
     GM_CHAIN_CHARS = 21,
-    GM_CHAIN_CONTRACT_CHARS = GM_CHAIN_CHARS + GM_CHAIN_ADDRESS_CHARS + 21,
+    GM_CHAIN_CONTRACT_CHARS = GM_CHAIN_CHARS + 2 * GM_CHAIN_ADDRESS_CHARS + 21,
 };
 
 /* A smart contract through which a broker pays out. */
@@ -18,6 +18,7 @@ struct gm_chain_contract {
     uint64_t chain;
     uint64_t decimals;                     /* the token's decimals; one token is worth one credit */
     uint8_t address[GM_CHAIN_ADDRESS_MAX]; /* the contract's address; on Solana, the token's mint */
+    uint8_t token[GM_CHAIN_ADDRESS_MAX];   /* an EVM token's address; zeros if it is not named */
 };
 
 /* Parses a chain's name: an EVM chain id such as "8453", or "solana". */
@@ -39,7 +40,9 @@ enum gm_status gm_chain_address_parse(uint64_t chain, const char *text,
 char *gm_chain_address_text(char out[GM_CHAIN_ADDRESS_CHARS], uint64_t chain,
                             const uint8_t *address);
 
-/* Parses a contract written as "8453:0x...:6": the chain, the address and the token's decimals. */
+bool gm_chain_contract_names_token(const struct gm_chain_contract *contract);
+/* Parses a contract written as "8453:0x...:6:0x...": the chain, the address, the token's decimals
+   and, only on an EVM chain and optionally, the token's address. */
 enum gm_status gm_chain_contract_parse(const char *text, struct gm_chain_contract *out,
                                        struct gm_error *err) GM_MUST_USE;
 char *gm_chain_contract_text(char out[GM_CHAIN_CONTRACT_CHARS],

@@ -23,7 +23,7 @@ gm_test(NAME broker_listing SOURCES test_listing.c DEPENDS gm_broker)
 gm_test(NAME broker_history SOURCES test_history.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_income SOURCES test_income.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_price SOURCES test_price.c DEPENDS gm_broker)
-foreach(part audit budget credits partitions payout bond request unanswered worth house invariant moved profile sites slots models fleet lost status)
+foreach(part audit budget credits partitions payout earned bond request unanswered worth house invariant moved profile sites slots models fleet lost status)
   gm_test(NAME broker_${part} SOURCES test_${part}.c DEPENDS gm_broker_kit)
 endforeach()
 gm_test(NAME broker_recheck SOURCES test_recheck.c recheck_story.c DEPENDS gm_broker_kit LABELS ci_once)
@@ -44,5 +44,6 @@ gm_test(NAME broker_prove SOURCES test_prove.c test_prove_again.c
 gm_test(NAME broker_segments SOURCES test_segments.c test_segment_requests.c test_disputes.c test_twins.c test_withheld.c
   test_absence.c test_partial_replay.c test_takeover.c test_weight.c
   test_pool.c test_machines.c test_claims.c test_evidence.c test_best_segments.c test_segment_holders.c segment_story.c DEPENDS gm_broker_kit)
+gm_test(NAME broker_kept SOURCES test_kept.c segment_story.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_members SOURCES test_members.c segment_story.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_roles SOURCES test_roles.c DEPENDS gm_broker_kit LABELS tsan)

@@ -45,7 +45,7 @@ Test(bond_request_send, nobody_gains_by_paying_himself)
 {
     uint64_t state = 5;
     for (int i = 0; i < 100000; i++) {
-        const struct gm_broker_config terms = {
+        const struct gm_broker_fees terms = {
             .burn_ppm = (uint32_t)(gm_draw_next(&state) % 1000001),
             .stake_ppm = (uint32_t)(gm_draw_next(&state) % 1000001),
             .demand_ppm = (uint32_t)(gm_draw_next(&state) % 1000001)};
@@ -65,7 +65,7 @@ Test(bond_request_send, the_rebate_that_terms_promise_is_the_one_that_is_paid)
 {
     for (uint32_t burn_ppm = 0; burn_ppm <= GM_PPM; burn_ppm += 100000) {
         for (uint32_t stake_ppm = 0; stake_ppm <= GM_PPM; stake_ppm += 125000) {
-            const struct gm_broker_config terms = {.burn_ppm = burn_ppm, .stake_ppm = stake_ppm};
+            const struct gm_broker_fees terms = {.burn_ppm = burn_ppm, .stake_ppm = stake_ppm};
             cr_assert_eq(gm_broker_fee_split(&terms, GM_PPM, 1, 1, 1, 0).back,
                          gm_terms_rebate_ppm(stake_ppm, burn_ppm));
         }

@@ -193,6 +193,36 @@ Test(desks, credits_are_spent_once_wherever_and_none_is_lost)
         market_run(seed);
 }
 
+Test(desks, earnings_stay_unpaid_earnings_in_another_partition)
+{
+    struct gm_desk desks[DESKS];
+    struct market market;
+    struct gm_broker_account *account;
+    for (uint32_t i = 0; i < DESKS; i++) {
+        gm_desk_init(&desks[i]);
+        partition_join(&market, i + 1, &desks[i]);
+    }
+    notices_deliver(&market);
+    const struct gm_key_public *key = &desks[0].keys[GM_DESK_WORKER].public_key;
+    const struct gm_account name = gm_account_make(GM_ACCOUNT_FREE, key->bytes);
+    cr_assert_eq(credit(&desks[1], GM_DESK_WORKER, 100, false, 1), GM_OK);
+    cr_assert_eq(gm_broker_account_get(desks[1].broker, &name, &account), GM_OK);
+    account->unpaid_nano = 30;
+    cr_assert_eq(credit(&desks[0], GM_DESK_WORKER, 50, true, 2), GM_BUSY);
+    all_deliver(&market);
+    cr_assert_eq(free_balance_nano(&desks[0], GM_DESK_WORKER), 50);
+    cr_assert_eq(gm_broker_unpaid_nano(desks[0].broker, key), 30);
+    cr_assert_eq(gm_broker_unpaid_nano(desks[1].broker, key), 0);
+    const struct gm_message forged = {
+        .type = GM_MESSAGE_CREDIT,
+        .credit = {.request = {3},
+                   .nano = 1,
+                   .note = gm_message_text("earnings from the broker at desk 2")}};
+    cr_assert_eq(gm_desk_ask(&desks[0], OPERATOR, &forged)->type, GM_MESSAGE_ERROR);
+    for (int i = 0; i < DESKS; i++)
+        gm_desk_fini(&desks[i]);
+}
+
 Test(desks, credits_come_from_wherever_they_are)
 {
     struct gm_desk desks[DESKS];

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/os/clock.h"
 #include "broker/server/store/ledger_mirror.h"
 #include "broker/state/state.h"
 #include "job/cost.h"
@@ -56,6 +57,7 @@ Test(payout, the_first_address_gets_all_that_was_earned_and_is_paid_once_a_day)
     cr_assert_gt(earned, 0);
     cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
                  GM_MESSAGE_OK);
+    payday_wait(&payday, 1);
     gm_desk_restart(&payday.story.desk);
     for (int i = 0; i < 2; i++) {
         payday_settle(&payday);
@@ -71,12 +73,68 @@ Test(payout, the_first_address_gets_all_that_was_earned_and_is_paid_once_a_day)
     payday_close(&payday);
 }
 
+static void address_expect_ok(uint64_t chain, const char *home)
+{
+    cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, chain, home)->type,
+                 GM_MESSAGE_OK);
+}
+
+/* Has the worker earn for some tasks, and be paid at homes[0], which makes that address final. */
+static void first_address_pay(unsigned tasks)
+{
+    payday_work(&payday, GM_DESK_WORKER, tasks);
+    address_expect_ok(8453, homes[0]);
+    payday_wait(&payday, 9);
+    payday_settle(&payday);
+}
+
+Test(payout, a_first_address_can_be_corrected_until_it_is_paid_which_waits_a_day)
+{
+    struct gm_desk *desk = &payday.story.desk;
+    default_payday_open(0);
+    payday_work(&payday, GM_DESK_WORKER, 4);
+    payday_wait(&payday, 9);
+    const uint64_t earned = payday_free_balance_nano(&payday, GM_DESK_WORKER);
+    address_expect_ok(8453, homes[0]);
+    gm_desk_tick(desk, GM_DAY_MS - 1);
+    gm_desk_restart(desk);
+    payday_settle(&payday);
+    cr_assert_eq(payday.count, 0);
+    payday_wait(&payday, 3);
+    for (int i = 0; i < 5; i++)
+        address_expect_ok(10, homes[1 + i % 2]);
+    expect_refusal(payday_address_register(&payday, GM_DESK_WORKER, 10, homes[2]), "too often");
+    payday_settle(&payday);
+    cr_assert_eq(payday.count, 0, "the corrected address did not wait");
+    payday_wait(&payday, 1);
+    payday_settle(&payday);
+    cr_assert(payday.count == 1 && settled_total_nano(10, homes[1]) == earned);
+    payday_close(&payday);
+}
+
+Test(payout, a_debit_pays_the_oldest_earnings_whichever_address_they_were_for)
+{
+    default_payday_open(0);
+    first_address_pay(1);
+    const uint64_t first = settled_total_nano(8453, homes[0]);
+    payday_work(&payday, GM_DESK_WORKER, 3);
+    address_expect_ok(8453, homes[1]);
+    payday_wait(&payday, 9);
+    payday_credit(&payday, GM_DESK_WORKER, payday_free_balance_nano(&payday, GM_DESK_WORKER), true);
+    payday_work(&payday, GM_DESK_WORKER, 2);
+    payday_wait(&payday, 9);
+    const uint64_t later = payday_free_balance_nano(&payday, GM_DESK_WORKER);
+    payday_settle(&payday);
+    cr_assert_eq(settled_total_nano(8453, homes[0]), first);
+    cr_assert_eq(settled_total_nano(8453, homes[1]), later);
+    payday_close(&payday);
+}
+
 Test(payout, another_address_gets_what_is_earned_from_a_week_later_on)
 {
     default_payday_open(0);
-    payday_work(&payday, GM_DESK_WORKER, 4);
-    cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
-                 GM_MESSAGE_OK);
+    first_address_pay(1);
+    payday_work(&payday, GM_DESK_WORKER, 3);
     cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 10, homes[1])->type,
                  GM_MESSAGE_OK);
     payday_wait(&payday, 6);
@@ -96,9 +154,7 @@ Test(payout, another_address_gets_what_is_earned_from_a_week_later_on)
 Test(payout, a_change_can_be_taken_back_until_it_holds)
 {
     default_payday_open(0);
-    payday_work(&payday, GM_DESK_WORKER, 1);
-    cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
-                 GM_MESSAGE_OK);
+    first_address_pay(1);
     cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[1])->type,
                  GM_MESSAGE_OK);
     expect_refusal(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[2]), "tomorrow");
@@ -126,6 +182,7 @@ Test(payout, two_keys_may_have_one_address)
                  GM_MESSAGE_OK);
     cr_assert_eq(payday_address_register(&payday, GM_DESK_OTHER, 8453, homes[0])->type,
                  GM_MESSAGE_OK);
+    payday_wait(&payday, 1);
     payday_settle(&payday);
     cr_assert_eq(payday.count, 1);
     cr_assert_eq(settled_total_nano(8453, homes[0]), both);
@@ -133,7 +190,7 @@ Test(payout, two_keys_may_have_one_address)
 }
 
 /* Deposited credits are only for buying work and are never paid out. Neither are earnings that have
-   been spent. */
+   been paid in another way. */
 Test(payout, only_what_was_earned_and_is_there_still_goes)
 {
     default_payday_open(0);
@@ -149,10 +206,26 @@ Test(payout, only_what_was_earned_and_is_there_still_goes)
 
     payday_work(&payday, GM_DESK_WORKER, 3);
     payday_wait(&payday, 9);
-    payday_credit(&payday, GM_DESK_WORKER, payday_free_balance_nano(&payday, GM_DESK_WORKER) - 7,
+    payday_credit(&payday, GM_DESK_WORKER, payday_free_balance_nano(&payday, GM_DESK_WORKER) - 507,
                   true);
     payday_settle(&payday);
     cr_assert_eq(settled_total_nano(8453, homes[0]), earned + 7);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), 500);
+    payday_close(&payday);
+}
+
+Test(payout, credits_that_are_bought_after_a_payment_by_bank_stay)
+{
+    default_payday_open(0);
+    payday_work(&payday, GM_DESK_WORKER, 3);
+    payday_wait(&payday, 9);
+    const uint64_t earned = payday_free_balance_nano(&payday, GM_DESK_WORKER);
+    payday_credit(&payday, GM_DESK_WORKER, earned, true);
+    payday_credit(&payday, GM_DESK_WORKER, 2 * earned, false);
+    address_expect_ok(8453, homes[0]);
+    payday_wait(&payday, 1);
+    payday_settle(&payday);
+    cr_assert(payday.count == 0 && payday_free_balance_nano(&payday, GM_DESK_WORKER) == 2 * earned);
     payday_close(&payday);
 }
 

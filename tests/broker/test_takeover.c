@@ -75,6 +75,24 @@ Test(takeover, a_recheck_that_waited_for_the_step_begins_when_the_step_is_given_
     cr_assert(run_begin(&market, FIRST, &run) && run.plan.first == 0);
 }
 
+Test(takeover, paid_shards_outlast_a_restart_that_the_trusted_worker_returns_late_from)
+{
+    struct gm_lab_options options = market_options(1000);
+    struct run run;
+    options.evaluate_every = 0;
+    market_segments = GM_SEGMENTS_NEVER;
+    market_open(&market, &options, 0);
+    for (uint8_t i = 0; i < options.shard_count; i++)
+        cr_assert_eq(gm_desk_work(desk, HOUSE, &market.story.lab, 90 + i), GM_VERDICT_ACCEPTED);
+    desk->config.segments = GM_SEGMENTS_ALWAYS;
+    gm_desk_restart(desk);
+    cr_assert_not(run_begin(&market, FIRST, &run));
+    market_wait(&market, 5, NULL);
+    cr_assert(gm_broker_shards_begun(market_job(&market)), "the buyer pays for those shards again");
+    market_wait(&market, desk->config.lease_ms_min / 1000, NULL);
+    cr_assert(run_await(&market, FIRST, &run), "the job waits for the trusted worker for ever");
+}
+
 Test(takeover, only_a_key_whose_results_need_no_replay_takes_a_shard_over)
 {
     job_open_with_policy(GM_SEGMENTS_NEVER);

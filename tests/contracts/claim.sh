@@ -39,7 +39,7 @@ home=$(field "$dir/chain.json" 'accounts[6]')
 
 # The job has more tasks than escrow holds back, so that some pay is released at once.
 job_write long 12 8 0
-broker_start --price 1000000 --fee 10% --pays-on "8453:$payout:6" --replay-first 0 \
+broker_start --price 1000000 --fee 10% --pays-on "8453:$payout:6:$token" --notice 0 --replay-first 0 \
     --burn 50% --fee-to-bonds 30%
 worker_start house
 worker_start a

@@ -1,13 +1,13 @@
 #!/bin/sh
 # Tests the operator's accounting: keys are shown by their members' names, pay is summed by day, the
-# currency survives a restart without its option, and the transparency log can be public while the
-# status page is private.
+# currency changes only with the terms, and the transparency log can be public while the status page
+# is private.
 # shellcheck source=tests/e2e/market.sh
 . tests/e2e/market.sh
 market_open "$1"
 job_write job 6 2 0
 broker_start --price 1000000 --currency euros --fee 10% --burn 20% --fee-to-bonds 30%
-grep -q 'warn.*--fee-to-bonds rebates only 20 %' "$dir/broker.log" || fail "no warning of a rebate that is cut"
+until_true grep -q 'warn.*--fee-to-bonds rebates only 20 %' "$dir/broker.log"
 ask terms | grep -q '^stake .* 20 % of the fee' || fail "the terms do not say what a stake earns"
 worker_start house
 worker_start desk
@@ -36,7 +36,7 @@ if ! command -v curl >/dev/null || ! /sbin/ldconfig -p | grep -q libmicrohttpd; 
 echo short >"$dir/short"
 "$gradmill" broker --open --key "$dir/broker.key" --dir "$dir/other" --listen tcp://127.0.0.1:0 --house "$dir/house.key.pub" \
     --http 192.0.2.1:0 --http-token "$dir/short" 2>&1 | grep -q 'at least 16 characters' || fail "a short token guards a public page"
-broker_start --http 127.0.0.1:0 --http-token "$dir/token" --public-log
+broker_start --price 0 --currency credits --http 127.0.0.1:0 --http-token "$dir/token" --public-log
 until_true grep -q 'warn.*new terms.*0 credits per TFLOPS-hour' "$dir/broker.log"
 ask account | grep -q 'euros available' || fail "the currency changed before the terms did"
 page=$(text_field page <"$dir/broker.log" | sed 's,\(http://[^/]*\).*,\1,')

@@ -51,6 +51,11 @@ enum {
     X(PAID_TWIN, "honest twins found paid")                                                        \
     X(MOVE, "moves of a worker to another partition")                                              \
     X(TRANSFER, "transfers of credits between partitions")                                         \
+    X(FEE_CHANGED, "leases whose pay left escrow under another fee")                               \
+    X(BARE_START, "starts without the terms")                                                      \
+    X(SETTLED, "settlements to keys that also had bought credits")                                 \
+    X(FETCHED_REMOVED, "paid jobs that were removed after their fetch")                            \
+    X(UNFETCHED_KEPT, "paid jobs that outlasted --keep-jobs without a fetch")                      \
     X(RESTORE_OLDER, "restores of a backup that was not the newest")                               \
     X(RESTORE_BRANCH, "restores of a backup from an abandoned history")                            \
     X(RETRY_RESTORED, "commands repeated across a restore or failover")                            \
@@ -142,6 +147,7 @@ struct gm_faults_job {
     uint64_t done;      /* The event number at which the buyer first saw the job done. */
     /* The last event number at which the job was cancelled while its blobs were missing. */
     uint64_t cut_short;
+    uint64_t fetched_unix_ms; /* When the buyer confirmed a fetch that no restore has undone. */
     /* The buyer's newest message with a step's data, and an older one. Type 0 means none. */
     struct gm_message fed[2];
 };
@@ -175,6 +181,7 @@ struct gm_faults_lease {
     uint32_t step;
     uint64_t position; /* The task's position in the dataset. */
     uint64_t flops, price;
+    uint64_t fee_ppm, burn_ppm; /* These come from the terms that the lease names. */
     /* The operations of each step, by the answer lengths that its commit claims. */
     uint64_t fed_flops[GM_FAULTS_FED_STEPS_MAX];
     uint64_t granted, due_ms, heard_ms;
@@ -254,6 +261,7 @@ struct gm_faults {
     uint32_t standings_life; /* The broker's restart count when `standings` was recorded. */
     /* The total of the transfers between partitions that the final ledger lacks. */
     uint64_t forked_nano;
+    uint32_t given_fee_ppm; /* The operator gave this fee last. */
 };
 
 #define GM_FAULTS_CHECK(faults, holds, format, ...)                                                \
@@ -307,9 +315,20 @@ void gm_faults_clients_open(struct gm_faults *faults, const struct gm_faults *fi
 /* Issues a random credit, debit or stake command, or repeats a command that was answered long
    ago. */
 void gm_faults_money_command_add(struct gm_faults *faults);
+/* Has the operator try once to credit or debit about `nano`. */
+void gm_faults_credit_try(struct gm_faults *faults, const struct gm_key *key, uint64_t nano,
+                          bool out);
 /* Buyers poll their jobs and react, and every client retries its unanswered commands. */
 void gm_faults_clients_act(struct gm_faults *faults);
 bool gm_faults_clients_finished(const struct gm_faults *faults);
+
+/* ---- terms, payouts and fetches (faults_terms.c) ---- */
+/* Chooses the options of the broker's next start: all of them, a new fee, or none. */
+void gm_faults_options_draw(struct gm_faults *faults);
+/* Has a worker name a payout address, or the operator settle. */
+void gm_faults_payout_act(struct gm_faults *faults);
+/* Lets weeks pass after the last job, and checks that money has followed its terms. */
+void gm_faults_terms_check(struct gm_faults *faults);
 
 /* ---- the test oracle (faults_oracle.c, faults_ledger.c) ---- */
 void gm_faults_observe(struct gm_faults *faults, const struct gm_broker_event *event);
@@ -338,6 +357,8 @@ void gm_faults_weights_check(struct gm_faults *faults);
    the final ledger. Returns the nano-credits sent to other partitions, minus those received. */
 int64_t gm_faults_ledger_check(struct gm_faults *faults);
 void gm_faults_pay_check(struct gm_faults *faults);
+/* Returns what the job has taken from the buyer's account, net of refunds. */
+int64_t gm_faults_cost_nano(const struct gm_faults *faults, const struct gm_faults_job *job);
 void gm_faults_cost_check(struct gm_faults *faults);
 /* Checks the first four invariants of SECURITY.md, as far as the checks above do not cover them. */
 void gm_faults_invariants_check(struct gm_faults *faults);

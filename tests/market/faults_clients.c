@@ -83,6 +83,15 @@ static void command_try(struct gm_faults *faults, struct gm_faults_command *comm
                     (const char *)reply->error.text.data);
 }
 
+void gm_faults_credit_try(struct gm_faults *faults, const struct gm_key *key, uint64_t nano,
+                          bool out)
+{
+    credit_add(faults, key, nano, out);
+    struct gm_faults_command *command = &faults->commands[faults->command_count - 1];
+    command_try(faults, command);
+    command->pending = false;
+}
+
 static void buyer_make(struct gm_faults *faults, struct gm_faults_buyer *buyer)
 {
     uint8_t seed[GM_KEY_SIZE];

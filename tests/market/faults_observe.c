@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "faults.h"
 #include "job/cost.h"
@@ -111,6 +112,18 @@ static void segment_observe(struct gm_bytes encoding, struct gm_faults_lease *le
     lease->taint = gm_fake_root_taint_read(&segment.state[0]);
 }
 
+static void terms_observe(const struct gm_faults *faults, const struct gm_lease_token *token,
+                          struct gm_faults_lease *lease)
+{
+    const struct gm_bytes held = gm_broker_text_view(&faults->at->broker->ledger.book.terms);
+    const struct gm_hash hash = gm_token_hash(held);
+    struct gm_terms_token terms;
+    cr_assert(gm_hash_equal(&hash, &token->terms));
+    cr_assert_eq(gm_terms_token_open(&terms, held, NULL), GM_OK);
+    lease->fee_ppm = terms.terms.fee_ppm;
+    lease->burn_ppm = terms.terms.burn_ppm;
+}
+
 static void lease_observe(struct gm_faults *faults, const struct gm_broker_reply *reply)
 {
     const struct gm_market_sim *market = &faults->sim->market;
@@ -140,6 +153,8 @@ static void lease_observe(struct gm_faults *faults, const struct gm_broker_reply
                                       .heard_ms = market->now_ms};
     memcpy(lease->id, token.lease, GM_ID_BYTES);
     memcpy(lease->nonce, token.nonce, sizeof token.nonce);
+    if (token.price != 0)
+        terms_observe(faults, &token, lease);
     if (given->segment != 0)
         segment_observe(given->task, lease);
     else

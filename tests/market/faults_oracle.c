@@ -501,8 +501,7 @@ static uint64_t budget_given_nano(const struct gm_faults *faults, const struct g
     return sum;
 }
 
-/* Returns what the job has taken from the buyer's account, net of refunds. */
-static int64_t cost_nano(const struct gm_faults *faults, const struct gm_faults_job *job)
+int64_t gm_faults_cost_nano(const struct gm_faults *faults, const struct gm_faults_job *job)
 {
     const struct gm_account own =
         gm_account_make(GM_ACCOUNT_FREE, faults->buyers[job->buyer].key.public_key.bytes);
@@ -545,7 +544,7 @@ void gm_faults_cost_check(struct gm_faults *faults)
 {
     for (size_t i = 0; i < faults->job_count; i++) {
         const struct gm_faults_job *job = &faults->jobs[i];
-        const int64_t cost = cost_nano(faults, job);
+        const int64_t cost = gm_faults_cost_nano(faults, job);
         const uint64_t once = job_cost_max_nano(faults, i);
         const bool lost = gm_faults_status(faults, job) == NULL;
         const uint64_t redo = lost ? 0 : budget_given_nano(faults, job) * job->redo_ppm / GM_PPM;

@@ -99,6 +99,7 @@ static void broker_start_hook(struct gm_sim *sim)
         sim->at->config.burn_ppm = sim->at->config.stake_ppm = 300000;
         sim->market.unix_shift_ms = MIDNIGHT_MS - (int64_t)(sim->options.seed * 7919 % 40000);
     }
+    gm_faults_options_draw(faults);
     gm_faults_open(faults);
 }
 
@@ -144,6 +145,8 @@ static void storage_fault_inject(struct part *part)
         part->failovers--;
     } else if (faults->sim->market.now_ms < CALM_FROM_MS && one_in(faults->sim, 200)) {
         gm_faults_ledger_lose(faults);
+    } else if (faults->sim->market.now_ms < CALM_FROM_MS && one_in(faults->sim, 40)) {
+        gm_faults_broker_start(faults); /* The operator may give other terms. */
     }
 }
 
@@ -218,6 +221,8 @@ static void every_second_hook(struct gm_sim *sim)
         if (story->quiet_seconds == 0 && faults->command_count < GM_FAULTS_COMMANDS_MAX / 4 &&
             one_in(sim, 3))
             gm_faults_money_command_add(faults);
+        if (one_in(sim, 10))
+            gm_faults_payout_act(faults);
         gm_faults_clients_act(faults);
         quiet = quiet && pending_work_name(&story->parts[i]) == NULL;
     }
@@ -430,6 +435,8 @@ static void final_checks_run(struct story *story)
     story->parts->faults.counts[GM_FAULTS_TRANSFER_FORK] += sent_nano != 0;
     GM_FAULTS_CHECK(&story->parts->faults, llabs(sent_nano) <= forked_nano,
                     "ledger: %lld nano-credits are lost between partitions", (long long)sent_nano);
+    for (size_t i = 0; i < story->part_count; i++)
+        gm_faults_terms_check(partition_select(story, i));
     story->parts->faults.counts[GM_FAULTS_POOL] += story->sim->options.pool;
     story->parts->faults.counts[GM_FAULTS_MOVE] += story->sim->market.moves;
     story->parts->faults.counts[GM_FAULTS_GROUP_STEP] += story->sim->market.group_steps;

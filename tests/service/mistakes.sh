@@ -8,7 +8,8 @@ export OCL_ICD_VENDORS=/dev/null CUDA_VISIBLE_DEVICES=
 service_manager_start
 job_write job 2 2 0
 mint=EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v contract=0x1111111111111111111111111111111111111111
-broker_start --price 1000 --pays-on "solana:$mint:6" --pays-on "8453:$contract:6"
+token=0x3333333333333333333333333333333333333333
+broker_start --price 1000 --pays-on "solana:$mint:6" --pays-on "8453:$contract:6:$token"
 cd "$dir" || fail "no folder"
 
 # Runs gradmill and expects this exit code. `says` joins the output's lines, since a message may be
@@ -38,11 +39,12 @@ until top_says '"machine":{"paid":[1-9]'; do
 done
 finish TERM house
 
-# ---- The broker's own contract and mint are refused as payout addresses. ----
+# ---- The broker's own contract, mint and token are refused as payout addresses. ----
 
 run 3 payout $mint --chain solana
 said 'own contract or mint'
 run 3 payout $contract --chain 8453
+run 3 payout $token --chain 8453
 run 0 payout 0x2222222222222222222222222222222222222222 --chain 8453
 
 # ---- A timed pause shows when it ends, and a pause of zero length does end. ----

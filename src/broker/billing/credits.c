@@ -8,6 +8,7 @@
 #include "base/utf8.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/ledger.h"
+#include "broker/billing/origin.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/payout.h"
 #include "broker/billing/request.h"
@@ -106,6 +107,10 @@ enum gm_status gm_broker_credit(struct gm_broker *broker, const struct gm_msg_cr
                    .nano = credit->nano}},
     };
     note_copy(posting.note, credit->note);
+    if (gm_broker_note_marks_earnings(posting.note))
+        return gm_broker_refuse(
+            broker, GM_INVALID,
+            "this note is reserved for transfers between partitions: choose another");
     GM_TRY(gm_broker_order_id_record(broker, credit->request));
     GM_TRY(gm_broker_ledger_post(broker, &posting));
     GM_TRY(gm_broker_request_record(broker));
@@ -163,7 +168,7 @@ static void account_text(const struct gm_broker *broker, const struct gm_broker_
                        "not paid: %s operations, because their leases stated no price",
                        gm_text_from_count(count, accepted - worker->pay.paid_flops));
     if (!worker->banned)
-        gm_broker_payout_describe(worker, broker->config.currency, out, GM_WIRE_TEXT_MAX);
+        gm_broker_payout_describe(broker, worker, out, GM_WIRE_TEXT_MAX);
     gm_broker_stake_describe(broker, worker, out, GM_WIRE_TEXT_MAX);
 }
 
@@ -204,6 +209,7 @@ enum gm_status gm_broker_account_ask(struct gm_broker *broker, const struct gm_m
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &key);
     if (worker != NULL) {
         GM_TRY(gm_broker_pay_release(broker, worker));
+        gm_broker_payouts_fit(broker, worker);
         account_text(broker, worker, text);
         reply.account.earned_nano =
             gm_broker_escrow_held(&worker->pay.escrow) + worker->pay.escrow.released;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/billing/origin.h"
 #include "broker/state/list.h"
 #include "broker/state/query.h"
 #include "broker/state/records/codec.h"
@@ -38,8 +39,10 @@ enum gm_status gm_broker_account_add(struct gm_broker *broker, const struct gm_a
     int found;
     const size_t at = gm_list_find((void *const *)broker->ledger.accounts,
                                    broker->ledger.account_count, name, compare_account, &found);
-    if (found)
+    if (found) {
+        *out = broker->ledger.accounts[at];
         return GM_EXISTS;
+    }
     struct gm_broker_account *account = gm_mem_new(1, sizeof *account);
     if (account == NULL)
         return GM_NO_MEMORY;
@@ -54,6 +57,27 @@ uint64_t gm_broker_balance(const struct gm_broker *broker, struct gm_account nam
 {
     const struct gm_broker_account *account = account_find(broker, &name);
     return account == NULL || account->nano < 0 ? 0 : (uint64_t)account->nano;
+}
+
+enum gm_status gm_broker_account_get(struct gm_broker *broker, const struct gm_account *name,
+                                     struct gm_broker_account **out)
+{
+    const enum gm_status status = gm_broker_account_add(broker, name, out);
+    return status == GM_EXISTS ? GM_OK : status;
+}
+
+uint64_t gm_broker_unpaid_nano(const struct gm_broker *broker, const struct gm_key_public *key)
+{
+    const struct gm_account name = gm_broker_account_free(broker, key);
+    const struct gm_broker_account *account = account_find(broker, &name);
+    return account == NULL ? 0 : account->unpaid_nano;
+}
+
+uint64_t gm_broker_budgeted_nano(const struct gm_broker *broker, const struct gm_key_public *key)
+{
+    const struct gm_account name = gm_broker_account_free(broker, key);
+    const struct gm_broker_account *account = account_find(broker, &name);
+    return account == NULL ? 0 : account->budgeted_nano;
 }
 
 uint64_t gm_broker_issued_nano(const struct gm_broker *broker)
@@ -76,18 +100,23 @@ static bool is_external_account(const struct gm_account *name)
     return name->bytes[0] == GM_ACCOUNT_OUTSIDE;
 }
 
-static enum gm_status account_change(struct gm_broker *broker, const struct gm_account *name,
-                                     int64_t nano)
+static enum gm_status move_book(struct gm_broker *broker, const struct gm_posting_token *posting,
+                                const struct gm_posting_move *move)
 {
-    struct gm_broker_account *account = account_find(broker, name);
-    if (account == NULL)
-        GM_TRY(gm_broker_account_add(broker, name, &account));
-    if (nano < 0 && !is_external_account(name) && account->nano < -nano)
+    struct gm_broker_account *from, *to;
+    if (move->nano > INT64_MAX)
+        return gm_error_set(&broker->out->err, GM_INTERNAL,
+                            "a posting moves more than an account can hold");
+    GM_TRY(gm_broker_account_get(broker, &move->from, &from));
+    GM_TRY(gm_broker_account_get(broker, &move->to, &to));
+    if (!is_external_account(&move->from) && from->nano < (int64_t)move->nano)
         return gm_error_set(&broker->out->err, GM_INTERNAL,
                             "a posting takes more than the account has");
-    account->nano += nano;
-    account->row.change_nano += nano;
-    gm_broker_mark_set(&account->mark);
+    gm_broker_move_apply(posting, from, to, move->nano);
+    from->row.change_nano -= (int64_t)move->nano;
+    to->row.change_nano += (int64_t)move->nano;
+    gm_broker_mark_set(&from->mark);
+    gm_broker_mark_set(&to->mark);
     return GM_OK;
 }
 
@@ -144,14 +173,8 @@ static enum gm_status posting_store(struct gm_broker *broker,
     const struct gm_hash hash = gm_sha256(&token, 1);
     const struct parties parties = parties_of(posting);
     const uint64_t before_nano = balances_sum_nano(broker, &parties);
-    for (uint32_t i = 0; i < posting->move_count; i++) {
-        const struct gm_posting_move *move = &posting->moves[i];
-        if (move->nano > INT64_MAX)
-            return gm_error_set(&broker->out->err, GM_INTERNAL,
-                                "a posting moves more than an account can hold");
-        GM_TRY(account_change(broker, &move->from, -(int64_t)move->nano));
-        GM_TRY(account_change(broker, &move->to, (int64_t)move->nano));
-    }
+    for (uint32_t i = 0; i < posting->move_count; i++)
+        GM_TRY(move_book(broker, posting, &posting->moves[i]));
     assert(balances_sum_nano(broker, &parties) == before_nano);
     for (size_t i = 0; i < parties.count; i++)
         GM_TRY(account_posting_index(broker, parties.names[i], posting->number, &hash));
@@ -209,7 +232,7 @@ static enum gm_status day_rows_append_to_log(struct gm_broker *broker,
 }
 
 /* Starts a new day for every account, and deletes the empty ones, whose history stays in the
-   log. */
+   log. A buyer's account is kept, since it holds what the buyer has spent. */
 static enum gm_status accounts_day_begin(struct gm_broker *broker)
 {
     for (size_t i = broker->ledger.account_count; i-- > 0;) {
@@ -217,7 +240,7 @@ static enum gm_status accounts_day_begin(struct gm_broker *broker)
         if (account->row.count > 0)
             gm_broker_mark_set(&account->mark);
         account->row = (struct gm_tlog_row){.account = account->row.account};
-        if (account->nano != 0)
+        if (account->nano != 0 || account->budgeted_nano != 0)
             continue;
         GM_TRY(gm_broker_out_drop(broker->out, gm_broker_account_key(&account->row.account)));
         gm_list_remove((void **)broker->ledger.accounts, &broker->ledger.account_count, i);

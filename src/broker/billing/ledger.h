@@ -15,6 +15,11 @@
 /* Returns an account's balance, or 0 if the account does not exist. */
 uint64_t gm_broker_balance(const struct gm_broker *broker, struct gm_account name);
 
+/* Returns the part of a key's spendable credits that it has earned and was not paid out yet. */
+uint64_t gm_broker_unpaid_nano(const struct gm_broker *broker, const struct gm_key_public *key);
+/* Returns all that a key has ever put into budgets, less what has come back. */
+uint64_t gm_broker_budgeted_nano(const struct gm_broker *broker, const struct gm_key_public *key);
+
 /* Returns the total of all deposits minus all withdrawals. */
 uint64_t gm_broker_issued_nano(const struct gm_broker *broker);
 /* Returns the account with a key's spendable credits. For the broker's own key this is the
@@ -45,6 +50,9 @@ enum gm_status gm_broker_order_id_record(struct gm_broker *broker,
 /* Creates an empty account, as when the state is loaded. Returns GM_EXISTS if there already is
    one. */
 enum gm_status gm_broker_account_add(struct gm_broker *broker, const struct gm_account *name,
+                                     struct gm_broker_account **out) GM_MUST_USE;
+/* Finds an account, or creates it. */
+enum gm_status gm_broker_account_get(struct gm_broker *broker, const struct gm_account *name,
                                      struct gm_broker_account **out) GM_MUST_USE;
 struct gm_cbor_reader;
 enum gm_status gm_broker_order_load(struct gm_broker *broker, const struct gm_entry_key *key,

@@ -76,14 +76,12 @@ bool gm_broker_unpaid_declined(const struct gm_broker *broker, const struct gm_b
     return !job->budget.priced || (!gm_profile_is_exact(profile) && !is_payee(job, &request->key));
 }
 
-/* ---- escrow entries (lots), one for each key, day and job ---- */
+/* ---- escrow entries (lots), one for each key, day, job and set of fees ---- */
 
 static int compare_lots(const struct gm_broker_lot *a, const struct gm_broker_lot *b)
 {
-    int order = memcmp(a->key.bytes, b->key.bytes, GM_KEY_SIZE);
-    if (order == 0 && a->day != b->day)
-        order = a->day < b->day ? -1 : 1;
-    return order != 0 ? order : memcmp(a->job.bytes, b->job.bytes, GM_ID_BYTES);
+    const struct gm_entry_key left = gm_broker_lot_key(a), right = gm_broker_lot_key(b);
+    return gm_entry_key_compare(&left, &right);
 }
 
 static int compare_lot(const void *key, const void *element)
@@ -98,11 +96,11 @@ static size_t escrow_lot_index(const struct gm_broker *broker, const struct gm_b
                         compare_lot, found);
 }
 
-enum gm_status gm_broker_lot_add(struct gm_broker *broker, const struct gm_key_public *key,
-                                 uint64_t day, const struct gm_broker_id *job,
+enum gm_status gm_broker_lot_add(struct gm_broker *broker, const struct gm_broker_lot *name,
                                  struct gm_broker_lot **out)
 {
-    const struct gm_broker_lot sought = {.key = *key, .day = day, .job = *job};
+    const struct gm_broker_lot sought = {
+        .key = name->key, .day = name->day, .job = name->job, .fees = name->fees};
     int found;
     const size_t at = escrow_lot_index(broker, &sought, &found);
     if (found) {
@@ -119,7 +117,7 @@ enum gm_status gm_broker_lot_add(struct gm_broker *broker, const struct gm_key_p
                           &broker->ledger.lot_capacity, at, lot);
 }
 
-static enum gm_status lot_remove(struct gm_broker *broker, size_t at)
+enum gm_status gm_broker_lot_remove(struct gm_broker *broker, size_t at)
 {
     struct gm_broker_lot *lot = broker->ledger.lots[at];
     GM_TRY(gm_broker_out_drop(broker->out, gm_broker_lot_key(lot)));
@@ -144,28 +142,31 @@ static bool oldest_escrow_lot_find(const struct gm_broker *broker, const struct 
 
 /* Completes the posting and puts its amount into escrow. A forfeit returns it to `owner`. */
 static enum gm_status pay_move_to_escrow(struct gm_broker *broker, struct gm_broker_worker *worker,
-                                         const struct gm_key_public *owner, uint64_t nano,
+                                         const struct gm_key_public *owner,
+                                         const struct gm_broker_fees *fees, uint64_t nano,
                                          struct gm_posting_token *posting)
 {
     const uint64_t now_ms = broker->event->now.unix_ms;
-    const struct gm_broker_id job = gm_broker_id_of(posting->job);
+    const struct gm_broker_lot name = {.key = worker->key,
+                                       .day = now_ms / GM_DAY_MS,
+                                       .job = gm_broker_id_of(posting->job),
+                                       .fees = *fees};
     struct gm_broker_lot *lot;
     posting->moves[0] =
-        (struct gm_posting_move){gm_account_make(GM_ACCOUNT_JOB, job.bytes),
+        (struct gm_posting_move){gm_account_make(GM_ACCOUNT_JOB, name.job.bytes),
                                  gm_account_make(GM_ACCOUNT_HELD, worker->key.bytes), nano};
-    gm_broker_demand_rebate_add(broker, worker, nano, posting->price);
     /* Pay that is due is released first, with its own posting. Pay that cannot be released yet
        stays in escrow. */
     GM_TRY(gm_broker_pay_release(broker, worker));
     gm_broker_escrow_postpone(&worker->pay.escrow, now_ms);
     gm_broker_escrow_hold(&worker->pay.escrow, nano, now_ms);
     gm_broker_income_add(&worker->pay.income, nano, now_ms / 1000);
-    const enum gm_status status =
-        gm_broker_lot_add(broker, &worker->key, now_ms / GM_DAY_MS, &job, &lot);
+    const enum gm_status status = gm_broker_lot_add(broker, &name, &lot);
     if (status != GM_OK && status != GM_EXISTS)
         return status;
     lot->owner = *owner;
     lot->nano += nano;
+    gm_broker_demand_rebate_add(lot, nano, posting->price);
     gm_broker_mark_set(&lot->mark);
     return GM_OK;
 }
@@ -192,7 +193,7 @@ enum gm_status gm_broker_lease_pay(struct gm_broker *broker, struct gm_broker_jo
         return GM_OK;
     memcpy(posting.job, job->id.bytes, GM_ID_BYTES);
     memcpy(posting.lease, lease->id.bytes, GM_ID_BYTES);
-    GM_TRY(pay_move_to_escrow(broker, worker, &job->owner, nano, &posting));
+    GM_TRY(pay_move_to_escrow(broker, worker, &job->owner, &lease->fees, nano, &posting));
     GM_TRY(gm_broker_budget_spend(broker, job, nano));
     return gm_broker_ledger_post(broker, &posting);
 }
@@ -222,7 +223,7 @@ enum gm_status gm_broker_lost_work_pay(struct gm_broker *broker, const struct gm
     GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, refund, id, GM_BROKER_NOTE_LOST));
     GM_TRY(pay_move_to_escrow(broker, worker,
                               job != NULL ? &job->owner : &broker->config.key->public_key,
-                              refund.nano, &posting));
+                              &party->fees, refund.nano, &posting));
     return gm_broker_ledger_post(broker, &posting);
 }
 
@@ -251,26 +252,59 @@ uint64_t gm_broker_escrow_from_job_nano(const struct gm_broker *broker,
     return nano;
 }
 
-/* Takes `nano` out of the worker's escrow entries, oldest first. Each part, less its share of the
-   fee, becomes owed to the payout address that applied on the day of that work. */
-static enum gm_status escrow_lots_pay_out(struct gm_broker *broker, struct gm_broker_worker *worker,
-                                          const uint64_t nano, const uint64_t fee)
+uint64_t gm_broker_escrow_fee_nano(const struct gm_broker *broker, const struct gm_key_public *key)
 {
-    uint64_t done = 0, paid = 0;
+    wide fees = 0;
     size_t at;
-    while (done < nano && oldest_escrow_lot_find(broker, &worker->key, &at)) {
+    (void)oldest_escrow_lot_find(broker, key, &at);
+    for (; at < broker->ledger.lot_count && gm_key_public_equal(&broker->ledger.lots[at]->key, key);
+         at++)
+        fees += (wide)broker->ledger.lots[at]->nano * broker->ledger.lots[at]->fees.fee_ppm;
+    return (uint64_t)(fees / GM_PPM);
+}
+
+struct release {
+    uint64_t held_nano; /* This is the worker's escrow before the release. */
+    uint64_t fee_nano;  /* The fees are counted after their rebates. */
+    uint64_t burnt_nano;
+};
+
+/* Takes `nano` out of a lot. That amount, less the lot's own fee, becomes owed to the payout
+   address that applied on the day of the work. */
+static enum gm_status lot_release(struct gm_broker *broker, struct gm_broker_worker *worker,
+                                  struct gm_broker_lot *lot, uint64_t nano, struct release *sum)
+{
+    const wide fees = (wide)nano * lot->fees.fee_ppm + worker->pay.fee_rest;
+    if (fees / GM_PPM > nano) /* Only a damaged store can cause this. */
+        return gm_error_set(&broker->out->err, GM_INTERNAL,
+                            "a fee is larger than the pay that it is taken from");
+    const uint64_t fee = (uint64_t)(fees / GM_PPM);
+    const struct gm_broker_fee shared =
+        gm_broker_release_fee_split(broker, worker, lot, fee, nano, sum->held_nano);
+    assert(shared.back + shared.burnt <= fee);
+    worker->pay.fee_rest = (uint64_t)(fees % GM_PPM);
+    sum->fee_nano += fee - shared.back;
+    sum->burnt_nano += shared.burnt;
+    lot->nano -= nano;
+    gm_broker_mark_set(&lot->mark);
+    gm_broker_payout_add(worker, lot->day, nano - (fee - shared.back));
+    return GM_OK;
+}
+
+/* Takes `nano` out of the worker's lots, oldest first. */
+static enum gm_status lots_release(struct gm_broker *broker, struct gm_broker_worker *worker,
+                                   uint64_t nano, struct release *sum)
+{
+    size_t at;
+    gm_broker_payouts_fit(broker, worker);
+    while (nano > 0 && oldest_escrow_lot_find(broker, &worker->key, &at)) {
         struct gm_broker_lot *lot = broker->ledger.lots[at];
-        const uint64_t taken = lot->nano < nano - done ? lot->nano : nano - done;
-        lot->nano -= taken;
-        gm_broker_mark_set(&lot->mark);
-        done += taken;
-        const uint64_t due = done - (uint64_t)((wide)done * fee / nano);
-        gm_broker_payout_add(worker, lot->day, due - paid);
-        paid = due;
+        const uint64_t taken = gm_u64_min(lot->nano, nano);
+        GM_TRY(lot_release(broker, worker, lot, taken, sum));
+        nano -= taken;
         if (lot->nano == 0)
-            GM_TRY(lot_remove(broker, at));
+            GM_TRY(gm_broker_lot_remove(broker, at));
     }
-    assert(paid <= nano - fee); /* no more is due on a chain than the worker gets */
     return GM_OK;
 }
 
@@ -305,19 +339,13 @@ enum gm_status gm_broker_pay_release(struct gm_broker *broker, struct gm_broker_
     const uint64_t due = pay->escrow.released - before;
     if (due == 0)
         return GM_OK;
-    const wide fees = (wide)due * broker->config.fee_ppm + pay->fee_rest;
-    if (fees / GM_PPM > due) /* Only a damaged store can cause this. */
-        return gm_error_set(&broker->out->err, GM_INTERNAL,
-                            "a fee is larger than the pay that it is taken from");
-    const uint64_t fee = (uint64_t)(fees / GM_PPM);
-    pay->fee_rest = (uint64_t)(fees % GM_PPM);
-    const struct gm_broker_fee shared = gm_broker_release_fee_split(broker, worker, fee, due, held);
-    assert(shared.back + shared.burnt <= fee && due <= held);
-    const uint64_t kept = fee - shared.back;
+    assert(due <= held);
+    struct release sum = {.held_nano = held};
+    GM_TRY(lots_release(broker, worker, due, &sum));
     pay->income.released_nano += due;
-    pay->income.fee_nano += kept;
-    GM_TRY(escrow_lots_pay_out(broker, worker, due, kept));
-    return escrow_release_post(broker, worker, due - kept, kept - shared.burnt, shared.burnt);
+    pay->income.fee_nano += sum.fee_nano;
+    return escrow_release_post(broker, worker, due - sum.fee_nano, sum.fee_nano - sum.burnt_nano,
+                               sum.burnt_nano);
 }
 
 enum gm_status gm_broker_pay_tick(struct gm_broker *broker)
@@ -353,7 +381,7 @@ enum gm_status gm_broker_forfeit(struct gm_broker *broker, struct gm_broker_work
     gm_broker_mark_set(&worker->mark);
     while (oldest_escrow_lot_find(broker, &worker->key, &at)) {
         GM_TRY(escrow_lot_refund(broker, broker->ledger.lots[at]));
-        GM_TRY(lot_remove(broker, at));
+        GM_TRY(gm_broker_lot_remove(broker, at));
     }
     return GM_OK;
 }

@@ -1,7 +1,8 @@
 /* How a worker's pay is computed. Accepted work is paid at its lease's price, and rounding
    remainders carry over, so the total is exact to the nano-credit. Pay is held in escrow
-   (escrow.h), in one entry (a lot) for each key, day and job, so that a proven cheater's escrow can
-   go back to the jobs that paid it. See docs/reference/billing.md. */
+   (escrow.h), in one entry (a lot) for each key, day, job and set of fees. So a proven cheater's
+   escrow can go back to the jobs that paid it, and pay keeps the fees of its lease. See
+   docs/reference/billing.md. */
 #ifndef GM_BROKER_BILLING_PAY_H
 #define GM_BROKER_BILLING_PAY_H
 
@@ -25,7 +26,7 @@ bool gm_broker_unpaid_declined(const struct gm_broker *broker, const struct gm_b
 enum gm_status gm_broker_lease_pay(struct gm_broker *broker, struct gm_broker_job *job,
                                    const struct gm_broker_lease *lease,
                                    struct gm_broker_worker *worker) GM_MUST_USE;
-/* Releases the worker's pay that has been in escrow long enough, less the operator's fee. */
+/* Releases the worker's pay that has been in escrow long enough, less the fees of its leases. */
 enum gm_status gm_broker_pay_release(struct gm_broker *broker,
                                      struct gm_broker_worker *worker) GM_MUST_USE;
 /* Releases the pay that is due from every worker's escrow, once an hour. */
@@ -37,15 +38,17 @@ uint64_t gm_broker_escrow_oldest_day(const struct gm_broker *broker,
 uint64_t gm_broker_escrow_from_job_nano(const struct gm_broker *broker,
                                         const struct gm_key_public *key,
                                         const struct gm_broker_id *job);
+/* Returns the fees that are still to be taken from the key's escrow, before any rebate. */
+uint64_t gm_broker_escrow_fee_nano(const struct gm_broker *broker, const struct gm_key_public *key);
 /* Returns the whole escrow of a proven cheater to the jobs that paid it, or to their owners. */
 enum gm_status gm_broker_forfeit(struct gm_broker *broker,
                                  struct gm_broker_worker *worker) GM_MUST_USE;
 
-/* Creates an empty escrow entry for a key, day and job, as when the state is loaded. Returns
-   GM_EXISTS if there already is one. */
-enum gm_status gm_broker_lot_add(struct gm_broker *broker, const struct gm_key_public *key,
-                                 uint64_t day, const struct gm_broker_id *job,
+/* Creates an empty escrow entry with the key, day, job and fees of `name`. If there already is one,
+   it is stored in *out and GM_EXISTS is returned. */
+enum gm_status gm_broker_lot_add(struct gm_broker *broker, const struct gm_broker_lot *name,
                                  struct gm_broker_lot **out) GM_MUST_USE;
+enum gm_status gm_broker_lot_remove(struct gm_broker *broker, size_t at) GM_MUST_USE;
 
 /* Pays one side of a dispute about job `id` from the operator's account, after a restore has lost
    the dispute. *paid is false if that account cannot cover it yet. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "base/money.h"
 #include "base/os/clock.h"
 #include "base/text.h"
@@ -15,7 +16,7 @@
 #include "tlog/leaf.h"
 #include "trust/token/token_payout.h"
 
-enum { WAIT_DAYS = 7 };
+enum { WAIT_DAYS = 7, TRIAL_ADDRESSES_PER_DAY = 5 };
 
 static_assert(sizeof(struct gm_account) == GM_CHAIN_ACCOUNT_BYTES, "accounts travel whole");
 
@@ -36,12 +37,49 @@ static const struct gm_chain_contract *contract_find(const struct gm_broker *bro
     return NULL;
 }
 
+/* ---- what addresses are due ---- */
+
+/* A debit or a purchase takes the oldest earnings. The oldest address also gets those that were
+   released before it was named, or have returned from a budget or a stake. */
+void gm_broker_payouts_fit(const struct gm_broker *broker, struct gm_broker_worker *worker)
+{
+    uint64_t left_nano = gm_broker_unpaid_nano(broker, &worker->key);
+    for (size_t i = worker->payout_count; i-- > 0;) {
+        struct gm_broker_payout *payout = &worker->payouts[i];
+        const uint64_t due_nano = i == 0 ? left_nano : gm_u64_min(payout->due_nano, left_nano);
+        if (due_nano != payout->due_nano)
+            gm_broker_mark_set(&worker->mark);
+        payout->due_nano = due_nano;
+        left_nano -= due_nano;
+    }
+}
+
+static bool is_on_trial(const struct gm_broker_worker *worker)
+{
+    return worker->payout_trial.named_count != 0;
+}
+
+/* Returns when a first address can be paid. A notice of less than a day shortens the wait too. */
+static uint64_t trial_end_unix_ms(const struct gm_broker *broker,
+                                  const struct gm_broker_worker *worker)
+{
+    return worker->payout_trial.named_unix_ms + gm_u64_min(broker->config.notice_ms, GM_DAY_MS);
+}
+
+static uint64_t named_today_count(const struct gm_broker *broker,
+                                  const struct gm_broker_worker *worker)
+{
+    const struct gm_broker_payout_trial *trial = &worker->payout_trial;
+    return trial->named_unix_ms / GM_DAY_MS == today_unix_day(broker) ? trial->named_count : 0;
+}
+
 /* ---- naming an address ---- */
 
 /* Drops the worker's old payout addresses that are owed nothing and can get no more pay. */
 static void payouts_forget(const struct gm_broker *broker, struct gm_broker_worker *worker)
 {
     const uint64_t since = gm_broker_escrow_oldest_day(broker, &worker->key);
+    gm_broker_payouts_fit(broker, worker);
     while (worker->payout_count > 1 && worker->payouts[0].due_nano == 0 &&
            worker->payouts[1].from_day <= since) {
         worker->payout_count--;
@@ -63,16 +101,6 @@ static bool is_same_address(const struct gm_broker_payout *payout,
            memcmp(payout->address, said->address, sizeof payout->address) == 0;
 }
 
-/* Returns the earlier earnings that a worker's first payout address gets, as far as they are
-   unspent. */
-static uint64_t unspent_earnings_nano(const struct gm_broker *broker,
-                                      const struct gm_broker_worker *worker)
-{
-    const uint64_t earned = worker->pay.escrow.released;
-    const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &worker->key));
-    return earned < there ? earned : there;
-}
-
 static enum gm_status payout_add(struct gm_broker *broker, struct gm_broker_worker *worker,
                                  const struct gm_msg_payout *ask,
                                  const struct gm_payout_token *said)
@@ -84,10 +112,11 @@ static enum gm_status payout_add(struct gm_broker *broker, struct gm_broker_work
         const bool first = worker->payout_count == 0;
         struct gm_broker_payout *payout = &worker->payouts[worker->payout_count++];
         *payout = (struct gm_broker_payout){
-            .from_day = first ? 0 : today_unix_day(broker) + WAIT_DAYS,
-            .chain = said->chain,
-            .due_nano = first ? unspent_earnings_nano(broker, worker) : 0};
+            .from_day = first ? 0 : today_unix_day(broker) + WAIT_DAYS, .chain = said->chain};
         memcpy(payout->address, said->address, sizeof payout->address);
+        if (first)
+            worker->payout_trial = (struct gm_broker_payout_trial){
+                broker->event->now.unix_ms, named_today_count(broker, worker) + 1};
     }
     gm_broker_mark_set(&worker->mark);
     gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
@@ -101,7 +130,7 @@ static enum gm_status payout_add(struct gm_broker *broker, struct gm_broker_work
 
 /* Returns why a new payout address is refused, or NULL if it is accepted. Each one enters the
    transparency log, so to prevent spam only keys that have earned something may set one, once a
-   day. */
+   day. A first address may be corrected a few times. */
 static const char *address_refusal_reason(const struct gm_broker *broker,
                                           struct gm_broker_worker *worker,
                                           const struct gm_payout_token *said)
@@ -117,6 +146,8 @@ static const char *address_refusal_reason(const struct gm_broker *broker,
     if (worker->payout_count > 0 &&
         newest_payout(worker)->from_day == today_unix_day(broker) + WAIT_DAYS)
         return "the payout address was already changed today: try again tomorrow";
+    if (named_today_count(broker, worker) >= TRIAL_ADDRESSES_PER_DAY)
+        return "the payout address was changed too often today: try again tomorrow";
     return NULL;
 }
 
@@ -134,10 +165,10 @@ enum gm_status gm_broker_payout_ask(struct gm_broker *broker, const struct gm_ms
     if (why != NULL)
         return gm_broker_refuse(broker, GM_REFUSED, why);
     payouts_forget(broker, worker);
-    /* The new address replaces one that is not in force yet. */
+    /* The new address replaces one that is not in force yet, or a first one that was never paid. */
     const size_t pending =
-        worker->payout_count > 0 && newest_payout(worker)->from_day > today_unix_day(broker) ? 1
-                                                                                             : 0;
+        is_on_trial(worker) ||
+        (worker->payout_count > 0 && newest_payout(worker)->from_day > today_unix_day(broker));
     if (worker->payout_count - pending == GM_BROKER_PAYOUTS_MAX)
         return gm_broker_refuse(
             broker, GM_BUSY,
@@ -156,9 +187,10 @@ void gm_broker_payout_add(struct gm_broker_worker *worker, uint64_t day, uint64_
         worker->payouts[at - 1].due_nano += nano;
 }
 
-void gm_broker_payout_describe(const struct gm_broker_worker *worker, const char *currency,
-                               char *text, size_t size_bytes)
+void gm_broker_payout_describe(const struct gm_broker *broker,
+                               const struct gm_broker_worker *worker, char *text, size_t size_bytes)
 {
+    char time[GM_TEXT_TIME_CHARS];
     const size_t first = worker->payout_count > 2 ? worker->payout_count - 2 : 0;
     for (size_t i = first; i < worker->payout_count; i++) {
         const struct gm_broker_payout *payout = &worker->payouts[i];
@@ -170,8 +202,12 @@ void gm_broker_payout_describe(const struct gm_broker_worker *worker, const char
             length > 0 ? "; " : "", gm_chain_address_text(address, payout->chain, payout->address),
             gm_chain_text(chain, payout->chain), payout->from_day > 0 ? " for work from " : "",
             payout->from_day > 0 ? gm_text_from_day(day, payout->from_day) : "",
-            GM_MONEY(payout->due_nano, currency));
+            GM_MONEY(payout->due_nano, broker->config.currency));
     }
+    if (is_on_trial(worker))
+        gm_text_append(text, size_bytes,
+                       "; the address can be replaced until its first settlement, not before %s",
+                       gm_text_from_time(time, trial_end_unix_ms(broker, worker) / 1000));
 }
 
 /* ---- settling ---- */
@@ -180,18 +216,20 @@ static enum gm_status worker_settle(struct gm_broker *broker, struct gm_broker_w
 {
     static const struct gm_broker_id none;
     const struct gm_account there = gm_broker_account_free(broker, &worker->key);
+    if (is_on_trial(worker) && broker->event->now.unix_ms < trial_end_unix_ms(broker, worker))
+        return GM_OK;
     GM_TRY(gm_broker_pay_release(broker, worker));
+    gm_broker_payouts_fit(broker, worker);
     for (size_t i = 0; i < worker->payout_count; i++) {
         struct gm_broker_payout *payout = &worker->payouts[i];
         const struct gm_chain_contract *contract = contract_find(broker, payout->chain);
-        /* The worker may have spent some of what is owed. */
-        const uint64_t left = gm_broker_balance(broker, there);
         if (contract == NULL || payout->due_nano == 0)
             continue;
         GM_TRY(gm_broker_credits_move(broker, GM_POSTING_SETTLE, there,
                                       gm_account_of_chain(contract, payout->address),
-                                      payout->due_nano < left ? payout->due_nano : left, &none));
+                                      payout->due_nano, &none));
         payout->due_nano = 0;
+        worker->payout_trial = (struct gm_broker_payout_trial){0};
         gm_broker_mark_set(&worker->mark);
     }
     payouts_forget(broker, worker);

@@ -14,11 +14,15 @@ enum gm_status gm_broker_payout_ask(struct gm_broker *broker,
 enum gm_status gm_broker_settle(struct gm_broker *broker,
                                 const struct gm_msg_settle *ask) GM_MUST_USE;
 
+/* Makes what the worker's addresses are due add up to its unpaid earnings. Other postings change
+   those, so this comes before any use of the amounts. */
+void gm_broker_payouts_fit(const struct gm_broker *broker, struct gm_broker_worker *worker);
 /* Adds pay that has left escrow to what is owed to the worker's address for the work of `day`. */
 void gm_broker_payout_add(struct gm_broker_worker *worker, uint64_t day, uint64_t nano);
 /* Appends to `text`, for people to read, the worker's payout address and any upcoming change of
    it. */
-void gm_broker_payout_describe(const struct gm_broker_worker *worker, const char *currency,
-                               char *text, size_t size_bytes);
+void gm_broker_payout_describe(const struct gm_broker *broker,
+                               const struct gm_broker_worker *worker, char *text,
+                               size_t size_bytes);
 
 #endif

@@ -129,7 +129,7 @@ static uint64_t proportional_share(uint64_t amount, uint64_t of, uint64_t whole)
 
 /* A key that buys its own work must lose money, so the rebate stays below the fee, whatever its
    stake. */
-struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, uint64_t fee,
+struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_fees *terms, uint64_t fee,
                                          uint64_t freed, uint64_t held, uint64_t stake,
                                          uint64_t wanted)
 {
@@ -141,24 +141,24 @@ struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, u
         burnt, gm_u64_min(back, gm_u64_min(gm_u64_min(burnt, fee - burnt), fee / 2))};
 }
 
-struct gm_broker_fee gm_broker_release_fee_split(struct gm_broker *broker,
-                                                 struct gm_broker_worker *worker, uint64_t fee,
+struct gm_broker_fee gm_broker_release_fee_split(const struct gm_broker *broker,
+                                                 const struct gm_broker_worker *worker,
+                                                 struct gm_broker_lot *lot, uint64_t fee,
                                                  uint64_t freed, uint64_t held)
 {
-    const uint64_t wanted = proportional_share(worker->stake.wanted_nano, freed, held);
+    const uint64_t wanted = proportional_share(lot->wanted_nano, freed, lot->nano);
     const uint64_t there = gm_broker_balance(broker, stake_of(worker));
     const uint64_t leaving = gm_u64_min(worker->stake.notice_nano, there);
-    worker->stake.wanted_nano -= wanted;
-    return gm_broker_fee_split(&broker->config, fee, freed, held, there - leaving, wanted);
+    lot->wanted_nano -= wanted;
+    return gm_broker_fee_split(&lot->fees, fee, freed, held, there - leaving, wanted);
 }
 
 /* The share rises linearly with the price, and is the whole pay at twice the base price. */
-void gm_broker_demand_rebate_add(const struct gm_broker *broker, struct gm_broker_worker *worker,
-                                 uint64_t nano, uint64_t price)
+void gm_broker_demand_rebate_add(struct gm_broker_lot *lot, uint64_t nano, uint64_t price)
 {
-    const uint64_t base = broker->config.price;
-    if (broker->config.demand_ppm != 0 && price > base)
-        worker->stake.wanted_nano += proportional_share(nano, price - base, base);
+    const uint64_t base = lot->fees.base_price;
+    if (lot->fees.demand_ppm != 0 && price > base)
+        lot->wanted_nano += proportional_share(nano, price - base, base);
 }
 
 /* ---- slashing after proven fraud ---- */

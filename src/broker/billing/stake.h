@@ -22,18 +22,18 @@ void gm_broker_stake_describe(const struct gm_broker *broker, const struct gm_br
 struct gm_broker_fee {
     uint64_t burnt, back; /* `back` is rebated to the worker, and the operator keeps the rest. */
 };
-struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, uint64_t fee,
+struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_fees *terms, uint64_t fee,
                                          uint64_t freed, uint64_t held, uint64_t stake,
                                          uint64_t wanted);
-/* Splits the fee on `freed` nano-credits that leave the worker's escrow now. `held` is the escrow
-   before that release. */
-struct gm_broker_fee gm_broker_release_fee_split(struct gm_broker *broker,
-                                                 struct gm_broker_worker *worker, uint64_t fee,
+/* Splits the fee on `freed` nano-credits that are about to leave one of the worker's lots. `held`
+   is its whole escrow before that release. */
+struct gm_broker_fee gm_broker_release_fee_split(const struct gm_broker *broker,
+                                                 const struct gm_broker_worker *worker,
+                                                 struct gm_broker_lot *lot, uint64_t fee,
                                                  uint64_t freed, uint64_t held);
 /* Records how much of the pay `nano` earns the rebate for demand, which needs a `price` above the
-   base price of the broker's terms. */
-void gm_broker_demand_rebate_add(const struct gm_broker *broker, struct gm_broker_worker *worker,
-                                 uint64_t nano, uint64_t price);
+   lot's base price. */
+void gm_broker_demand_rebate_add(struct gm_broker_lot *lot, uint64_t nano, uint64_t price);
 
 /* Freezes the stake of a key that is being banned for a week, so that it can pay for rechecks. */
 void gm_broker_stake_freeze(const struct gm_broker *broker, struct gm_broker_worker *worker);

@@ -43,12 +43,11 @@ static struct gm_terms terms_from_options(const struct gm_broker *broker)
     return terms;
 }
 
-/* Copies the terms into the broker's configuration, which puts them into force. */
-static void terms_config_set(struct gm_broker *broker, const struct gm_terms *terms)
+void gm_broker_terms_copy(struct gm_broker_config *config, const struct gm_terms *terms,
+                          char currency[static GM_TERMS_CURRENCY_SIZE])
 {
-    struct gm_broker_config *config = &broker->config;
-    memcpy(broker->currency, terms->currency, sizeof broker->currency);
-    config->currency = broker->currency;
+    memcpy(currency, terms->currency, GM_TERMS_CURRENCY_SIZE);
+    config->currency = currency;
     config->price = terms->price;
     config->price_moves = terms->moves != 0;
     config->fee_ppm = (uint32_t)terms->fee_ppm;
@@ -69,7 +68,7 @@ enum gm_status gm_broker_terms_restore(struct gm_broker *broker, struct gm_error
     if (broker->ledger.book.terms.size_bytes == 0)
         return GM_OK;
     GM_TRY(gm_terms_token_open(&held, gm_broker_text_view(&broker->ledger.book.terms), err));
-    terms_config_set(broker, &held.terms);
+    gm_broker_terms_copy(&broker->config, &held.terms, broker->currency);
     return GM_OK;
 }
 
@@ -129,7 +128,7 @@ static enum gm_status terms_activate(struct gm_broker *broker, const struct gm_t
     if (!terms->moves || book->price == 0 || !broker->config.price_moves)
         book->price = book->day_price = terms->price;
     book->dirty = true;
-    terms_config_set(broker, terms);
+    gm_broker_terms_copy(&broker->config, terms, broker->currency);
     return gm_broker_out_line(broker->out, GM_LOG_INFO, "terms: %s %s per TFLOPS-hour%s",
                               gm_text_from_credits(price, book->price), terms->currency,
                               terms->moves ? ", dynamic" : "");
@@ -148,6 +147,18 @@ static enum gm_status newest_terms_read(const struct gm_broker *broker, struct g
 {
     const struct gm_broker_book *book = &broker->ledger.book;
     return terms_read(book->terms_next.size_bytes != 0 ? &book->terms_next : &book->terms, out);
+}
+
+enum gm_status gm_broker_terms_last_read(const struct gm_broker *broker, struct gm_terms *out,
+                                         bool *found, struct gm_error *err)
+{
+    const struct gm_broker_book *book = &broker->ledger.book;
+    struct gm_terms_token last;
+    const enum gm_status status = book->assent_count > 0 ? terms_read(&book->assents[0], &last)
+                                                         : newest_terms_read(broker, &last);
+    *out = last.terms;
+    *found = book->terms.size_bytes != 0;
+    return status == GM_OK ? GM_OK : gm_error_set(err, status, "the stored terms are damaged");
 }
 
 /* Counts the operators' signatures that are still needed before the terms `wanted` can replace
@@ -175,16 +186,29 @@ static enum gm_status missing_signatures_warn(struct gm_broker *broker, uint64_t
                               (unsigned long long)lacking, lacking == 1 ? " has" : "s have");
 }
 
+static enum gm_status rebate_warn(struct gm_broker *broker, const char *option, uint64_t share_ppm,
+                                  uint64_t burn_ppm)
+{
+    const uint64_t most_ppm = gm_terms_rebate_ppm(share_ppm, burn_ppm);
+    if (most_ppm == share_ppm)
+        return GM_OK;
+    return gm_broker_out_line(broker->out, GM_LOG_WARN,
+                              "%s rebates only %g %% of the fee, because a rebate never exceeds "
+                              "what --burn takes, or what it leaves",
+                              option, (double)most_ppm / 10000);
+}
+
 static enum gm_status terms_change(struct gm_broker *broker, const struct gm_terms *wanted,
                                    uint64_t from_s)
 {
     const uint64_t now_s = broker->event->now.unix_ms / 1000;
     char wait[GM_TEXT_SIZE_CHARS];
     GM_TRY(terms_announce(broker, wanted, from_s));
+    GM_TRY(rebate_warn(broker, "--fee-to-bonds", wanted->stake_ppm, wanted->burn_ppm));
+    GM_TRY(rebate_warn(broker, "--fee-to-demand", wanted->demand_ppm, wanted->burn_ppm));
     broker->ledger.book.dirty = true;
     if (from_s <= now_s)
         return GM_OK;
-    /* This is a warning, because the operator may merely have forgotten an option at this start. */
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "new terms are announced and take effect in %s: %s per TFLOPS-hour "
                               "and a fee of %g %%, as the options of this start say",

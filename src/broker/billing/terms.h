@@ -21,6 +21,14 @@ enum gm_status gm_broker_assent(struct gm_broker *broker,
 /* Puts the terms that are stored in the ledger into force when the state is loaded. */
 enum gm_status gm_broker_terms_restore(struct gm_broker *broker, struct gm_error *err) GM_MUST_USE;
 
+/* Reads the terms that the operator asked for last: a proposal that has a signature, or else the
+   newest that were announced. *found is false if the broker never had terms. */
+enum gm_status gm_broker_terms_last_read(const struct gm_broker *broker, struct gm_terms *out,
+                                         bool *found, struct gm_error *err) GM_MUST_USE;
+/* Copies terms into a configuration, except for their operators. `currency` holds its text. */
+void gm_broker_terms_copy(struct gm_broker_config *config, const struct gm_terms *terms,
+                          char currency[static GM_TERMS_CURRENCY_SIZE]);
+
 /* Samples waiting work and idle devices once a second, and adjusts the price every ten minutes. */
 void gm_broker_price_tick(struct gm_broker *broker);
 

@@ -124,7 +124,7 @@ static bool state_needed_by_recheck(const struct gm_broker *broker, const struct
             gm_broker_provenance_first_step(job, GM_BROKER_STEPS_UNVERIFIED, step, end) < end);
 }
 
-static bool disk_is_tight(const struct gm_broker *broker)
+bool gm_broker_disk_is_tight(const struct gm_broker *broker)
 {
     uint64_t used_bytes, limit_bytes;
     broker->config.blobs.usage(broker->config.blobs.ctx, &used_bytes, &limit_bytes);
@@ -166,7 +166,7 @@ enum gm_status gm_broker_checkpoints_trim(struct gm_broker *broker, struct gm_br
    has freed. */
 enum gm_status gm_broker_checkpoints_tick(struct gm_broker *broker)
 {
-    if (!disk_is_tight(broker))
+    if (!gm_broker_disk_is_tight(broker))
         return GM_OK;
     for (size_t i = 0; i < broker->job_count; i++) {
         struct gm_broker_job *job = broker->jobs[i];

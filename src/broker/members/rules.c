@@ -50,6 +50,7 @@ static const struct rule rules[] = {
     [GM_MESSAGE_JOB_LIST] = {.who = BUYER | OWNER},
     [GM_MESSAGE_CANCEL] = {.who = BUYER | OWNER},
     [GM_MESSAGE_STATE_ASK] = {.who = BUYER},
+    [GM_MESSAGE_FETCHED] = {.who = BUYER},
     [GM_MESSAGE_JOB_AUDIT_ASK] = {.who = BUYER},
     [GM_MESSAGE_FEED] = {.who = BUYER},
     [GM_MESSAGE_FEED_HALT] = {.who = BUYER},

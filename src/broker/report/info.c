@@ -9,6 +9,7 @@
 #include "broker/jobs/checkpoints.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/jobs/recheck.h"
+#include "broker/jobs/retention.h"
 #include "broker/report/operator.h"
 #include "broker/report/standing.h"
 #include "broker/report/tables.h"
@@ -32,7 +33,7 @@ static enum gm_status text_copy(struct gm_broker *broker, const char *text, stru
 static uint64_t kept_unix_ms(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_time now = broker->event->now;
-    const uint64_t kept_ms = broker->config.job_kept_ms;
+    const uint64_t kept_ms = gm_broker_job_kept_ms(broker, job);
     const uint64_t passed_ms = job->state == GM_JOB_RUNNING ? 0 : now.mono_ms - job->ended_mono_ms;
     if (gm_broker_job_shown_state(job) == GM_JOB_RUNNING || kept_ms == 0 ||
         kept_ms > UINT64_MAX - now.unix_ms)

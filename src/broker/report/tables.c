@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "broker/billing/budget.h"
+#include "broker/billing/ledger.h"
 #include "broker/devices/failures.h"
 #include "broker/devices/machines.h"
 #include "broker/devices/presence.h"
@@ -373,27 +374,56 @@ static int owner_compare(const void *left, const void *right)
     return memcmp((*a)->owner.bytes, (*b)->owner.bytes, GM_KEY_SIZE);
 }
 
-/* Fills in a buyer's row if job `at` is its first in `by_owner`, and otherwise returns false. */
+static int job_owner_compare(const void *key, const void *element)
+{
+    return memcmp(key, (*(const struct gm_broker_job *const *)element)->owner.bytes, GM_KEY_SIZE);
+}
+
+/* Finds the buyer of row `at`, and returns false if there is none. The first rows stand for the
+   jobs in `by_owner`, and the others for the accounts of buyers whose jobs are all removed. */
+static bool row_buyer_find(const struct source *source, size_t at, struct gm_key_public *key)
+{
+    const struct gm_broker *broker = source->broker;
+    if (at < broker->job_count) {
+        *key = source->by_owner[at]->owner;
+        return at == 0 || job_owner_compare(key->bytes, &source->by_owner[at - 1]) != 0;
+    }
+    const struct gm_broker_account *account = broker->ledger.accounts[at - broker->job_count];
+    *key = broker->config.key->public_key;
+    if (account->row.account.bytes[0] == GM_ACCOUNT_FREE)
+        memcpy(key->bytes, gm_account_owner_id(&account->row.account).data, GM_KEY_SIZE);
+    return account->budgeted_nano != 0 && bsearch(key->bytes, source->by_owner, broker->job_count,
+                                                  sizeof(void *), job_owner_compare) == NULL;
+}
+
 static bool buyer_get(const void *ctx, size_t at, struct gm_row *row)
 {
+    static const struct gm_broker_buyer gone = {.weight = 1};
     const struct source *source = ctx;
     const struct gm_broker *broker = source->broker;
-    const struct gm_broker_job **jobs = source->by_owner + at;
-    uint64_t count = 0, running = 0, spent_nano = 0;
-    if (at > 0 && owner_compare(jobs - 1, jobs) == 0)
+    uint64_t count = 0, running = 0, unspent_nano = 0;
+    struct gm_key_public key;
+    if (!row_buyer_find(source, at, &key))
         return false;
-    for (; at + count < broker->job_count && owner_compare(jobs, jobs + count) == 0; count++) {
-        running += gm_broker_job_shown_state(jobs[count]) == GM_JOB_RUNNING;
-        spent_nano += gm_broker_job_cost_nano(jobs[count]);
+    for (; at + count < broker->job_count &&
+           job_owner_compare(key.bytes, &source->by_owner[at + count]) == 0;
+         count++) {
+        const struct gm_broker_job *job = source->by_owner[at + count];
+        running += gm_broker_job_shown_state(job) == GM_JOB_RUNNING;
+        unspent_nano += gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes));
     }
-    const struct gm_key_public *key = &jobs[0]->owner;
-    const struct gm_broker_buyer *buyer = jobs[0]->buyer;
+    const size_t index = gm_broker_buyer_index(broker, &key);
+    const struct gm_broker_buyer *buyer =
+        index < broker->buyers.count && gm_key_public_equal(&broker->buyers.at[index]->key, &key)
+            ? broker->buyers.at[index]
+            : &gone;
     gm_row_begin(row, running > 0 ? "active" : "idle", running == 0);
-    gm_row_id(row, "key", key->bytes, GM_KEY_SIZE);
-    gm_row_text(row, "name", gm_broker_key_name(broker, key));
+    gm_row_id(row, "key", key.bytes, GM_KEY_SIZE);
+    gm_row_text(row, "name", gm_broker_key_name(broker, &key));
     gm_row_count(row, "jobs", count);
     gm_row_count(row, "jobs_running", running);
-    gm_row_credits(row, "cost", spent_nano);
+    gm_row_credits(row, "cost",
+                   gm_u64_saturating_sub(gm_broker_budgeted_nano(broker, &key), unspent_nano));
     gm_row_count(row, "weight", buyer->weight);
     gm_row_real(row, "usage_flops", buyer->usage.flops);
     gm_row_real(row, "usage_share",
@@ -430,8 +460,9 @@ static enum gm_status buyers_write(struct source *source, const struct gm_listin
     for (size_t i = 0; i < source->broker->buyers.count; i++)
         source->usage_flops += source->broker->buyers.at[i]->usage.flops;
     qsort(source->by_owner, count, sizeof(void *), owner_compare);
-    const enum gm_status status =
-        gm_listing_write(&(struct gm_listing){count, buyer_get, source, NULL}, query, out);
+    const enum gm_status status = gm_listing_write(
+        &(struct gm_listing){count + source->broker->ledger.account_count, buyer_get, source, NULL},
+        query, out);
     gm_mem_free(source->by_owner);
     return status;
 }

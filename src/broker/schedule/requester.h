@@ -17,7 +17,5 @@ enum gm_status gm_broker_submit(struct gm_broker *broker,
                                 const struct gm_msg_submit *submit) GM_MUST_USE;
 enum gm_status gm_broker_cancel(struct gm_broker *broker,
                                 const struct gm_msg_cancel *cancel) GM_MUST_USE;
-/* Removes jobs that ended long ago. */
-enum gm_status gm_broker_jobs_tick(struct gm_broker *broker) GM_MUST_USE;
 
 #endif

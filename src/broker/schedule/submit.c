@@ -479,23 +479,3 @@ enum gm_status gm_broker_job_forget(struct gm_broker *broker, struct gm_broker_j
     GM_TRY(gm_broker_job_record_drop(broker, &job->id));
     return gm_broker_job_remove(broker, job);
 }
-
-enum gm_status gm_broker_jobs_tick(struct gm_broker *broker)
-{
-    const uint64_t kept_ms = broker->config.job_kept_ms;
-    const uint64_t now = broker->event->now.mono_ms;
-    for (size_t i = broker->job_count; i-- > 0;) {
-        struct gm_broker_job *job = broker->jobs[i];
-        char after[GM_TEXT_SIZE_CHARS];
-        gm_broker_job_trim(broker, job);
-        if (job->state == GM_JOB_RUNNING || kept_ms == 0 || now <= job->ended_mono_ms ||
-            now - job->ended_mono_ms <= kept_ms)
-            continue;
-        GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO,
-                                  "job %s ended %s ago: its weights are removed",
-                                  job->loaded ? job->recipe.name : "?",
-                                  gm_text_from_seconds(after, (double)kept_ms / 1000)));
-        GM_TRY(gm_broker_job_forget(broker, job));
-    }
-    return GM_OK;
-}

@@ -182,10 +182,40 @@ static enum gm_status partition_open(struct gm_broker_runner *runner, struct gm_
     return gm_partition_mail_open(config->store_url, partition, &runner->mailbox, err);
 }
 
+/* Refuses a start without an option that the folder has been used with. The option's value is not
+   kept, since each machine may have its own, and a copy of the folder must not write there. */
+static enum gm_status place_expect(const char *folder, const char *option, const char *value,
+                                   struct gm_error *err)
+{
+    char path[GM_PATH_MAX];
+    if (snprintf(path, sizeof path, "%s/needs-%s", folder, option) >= GM_PATH_MAX)
+        return gm_error_set(err, GM_LIMIT, "%s: the path is too long", folder);
+    if (gm_path_exists(path) == (value != NULL))
+        return GM_OK;
+    if (value != NULL)
+        return gm_file_write(path, 0600, (struct gm_bytes){NULL, 0}, err);
+    return gm_error_set(err, GM_USAGE,
+                        "this broker ran with --%s, and would no longer keep its copy there: give "
+                        "the option again, or delete %s to do without it",
+                        option, path);
+}
+
+/* The marks are written last, so that an option with a mistake leaves none. */
+static enum gm_status places_expect(const struct gm_broker_runner_config *config, bool given,
+                                    struct gm_error *err)
+{
+    if ((config->log_folder != NULL) == given)
+        GM_TRY(place_expect(config->folder, "log", config->log_folder, err));
+    if ((config->blobs_url != NULL) == given)
+        GM_TRY(place_expect(config->folder, "blobs", config->blobs_url, err));
+    return GM_OK;
+}
+
 static enum gm_status folder_open(struct gm_broker_runner *runner, struct gm_error *err)
 {
     GM_TRY(gm_dir_make(runner->config.folder, 0700, err));
     GM_TRY(partition_open(runner, err));
+    GM_TRY(places_expect(&runner->config, false, err));
     const char *folder = runner->config.folder;
     char *blobs = gm_path_join(folder, "blobs");
     char *fraud = gm_path_join(folder, GM_BROKER_FRAUD_FOLDER);
@@ -217,10 +247,11 @@ static enum gm_status folder_open(struct gm_broker_runner *runner, struct gm_err
 }
 
 /* Reports rest on what the surviving store knows (SECURITY.md). */
-static void loss_warn(const struct gm_broker_runner_config *config)
+static void loss_warn(const struct gm_broker_runner *runner)
 {
+    const struct gm_broker_runner_config *config = &runner->config;
     struct gm_file_info state, ledger;
-    if (config->rules.price == 0)
+    if (gm_broker_config_of(runner->broker)->price == 0)
         return;
     if (config->store_url != NULL)
         gm_log(config->log, GM_LOG_WARN,
@@ -240,7 +271,8 @@ static enum gm_status ledger_open(struct gm_broker_runner *runner, struct gm_err
     bool changed;
     gm_broker_store_tell(runner);
     GM_TRY(gm_broker_ledger_open(runner, &changed, err));
-    loss_warn(&runner->config);
+    loss_warn(runner);
+    GM_TRY(places_expect(&runner->config, true, err));
     return changed ? gm_broker_runner_load(runner, err) : GM_OK;
 }
 

@@ -61,14 +61,26 @@ struct gm_broker_pay {
     struct gm_broker_income income;
 };
 
-/* The pay that is in escrow for one worker key, for one day's work on one job. */
+/* The terms that decide how much of its pay a worker keeps. A lease records those in force, and
+   its pay keeps them until it leaves escrow. */
+struct gm_broker_fees {
+    bool known; /* This is false for work without a price. */
+    uint32_t fee_ppm;
+    uint32_t burn_ppm, stake_ppm, demand_ppm; /* These are shares of the fee. */
+    uint64_t base_price; /* Work above this price earns the rebate for demand. */
+};
+
+/* The pay that is in escrow for one worker key, for one day's work on one job under one set of
+   fees. */
 struct gm_broker_lot {
     struct gm_key_public key;
     uint64_t day; /* Days since the Unix epoch. */
     struct gm_broker_id job;
+    struct gm_broker_fees fees;
     /* The job's owner, who gets the pay back if the worker has cheated and the job is over. */
     struct gm_key_public owner;
     uint64_t nano;
+    uint64_t wanted_nano; /* This part was earned while demand had raised the price. */
     struct gm_broker_mark mark;
 };
 
@@ -76,6 +88,10 @@ struct gm_broker_lot {
 struct gm_broker_account {
     struct gm_tlog_row row; /* The account's name, and its changes during the current day. */
     int64_t nano;
+    /* The part of `nano` that its owner has earned and was not paid out yet (billing/origin.h). */
+    uint64_t unpaid_nano;
+    /* All that the owner has put into budgets, less what has come back. */
+    uint64_t budgeted_nano;
     struct gm_broker_mark mark;
 };
 
@@ -128,14 +144,21 @@ struct gm_broker_payout {
     uint64_t from_day; /* The first Unix day. With 0, the address also gets all earlier earnings. */
     uint64_t chain;
     uint8_t address[GM_CHAIN_ADDRESS_MAX];
-    uint64_t due_nano; /* Pay that has left escrow, but is not settled on the chain yet. */
+    uint64_t due_nano; /* This part of the key's unpaid earnings belongs to the address. */
+};
+
+/* A worker's first payout address can be corrected until something is settled to it. All members
+   are 0 from then on. */
+struct gm_broker_payout_trial {
+    uint64_t named_unix_ms;
+    uint64_t named_count; /* The worker has named this many addresses on that day. */
 };
 
 /* A worker's stake (stake.h). The staked credits themselves are in a ledger account. */
 struct gm_broker_stake {
     uint64_t notice_nano,
         notice_day; /* The amount being withdrawn, and the day of that request or of a ban. */
-    /* The part of the escrowed pay that was earned while demand had raised the price. */
+    /* Stores before version 21 have the sum of their lots' `wanted_nano` here. */
     uint64_t wanted_nano;
 };
 

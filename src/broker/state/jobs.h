@@ -268,6 +268,7 @@ struct gm_broker_job {
     /* The share of tokens that are not padding, as in SUBMIT. It is not stored. */
     uint64_t real_ppm;
     uint64_t submitted_unix_ms, ended_unix_ms;
+    bool fetched; /* The owner has fetched the result since the job ended (jobs/retention.h). */
     /* The worker keys that the owner agrees to pay although their work cannot be checked. */
     struct gm_broker_text payees;
     /* The keys and groups that may compute the job (members.h), or empty for anybody. */
@@ -342,7 +343,7 @@ struct gm_broker_job {
         char why[GM_WIRE_TEXT_MAX / 3];
     } setback;
 
-    uint64_t ended_mono_ms;
+    uint64_t ended_mono_ms; /* When the job ended, was loaded, or was first fetched. */
     uint64_t begun_mono_ms; /* When the job was submitted or loaded. */
     uint64_t step_mono_ms;  /* when the running step began */
     struct gm_broker_federation federation;

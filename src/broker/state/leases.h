@@ -4,6 +4,7 @@
 #ifndef GM_BROKER_STATE_LEASES_H
 #define GM_BROKER_STATE_LEASES_H
 
+#include "broker/state/accounts.h"
 #include "broker/state/id.h"
 #include "broker/state/mark.h"
 #include "job/graph.h"
@@ -59,6 +60,7 @@ struct gm_broker_lease {
     uint64_t granted_unix_ms;
     uint64_t length_ms;
     uint64_t price; /* Nano-credits per GM_COST_UNIT flops, or 0 if the lease is unpaid. */
+    struct gm_broker_fees fees;
     struct gm_broker_text token, attestation, receipt, verdict_token;
 
     enum gm_broker_audit audit;

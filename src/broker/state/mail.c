@@ -19,6 +19,7 @@ static const struct gm_schema_field mail_fields[] = {
     GM_SCHEMA_FIELD(struct gm_broker_mail, 3, why, &gm_schema_view),
     GM_SCHEMA_FIELD(struct gm_broker_mail, 4, transfer, &gm_schema_bytes, .optional = true),
     GM_SCHEMA_FIELD(struct gm_broker_mail, 5, repeated_nano, &gm_schema_uint, .optional = true),
+    GM_SCHEMA_FIELD(struct gm_broker_mail, 6, unpaid_nano, &gm_schema_uint, .optional = true),
     GM_SCHEMA_END,
 };
 

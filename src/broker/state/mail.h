@@ -25,6 +25,7 @@ struct gm_broker_mail {
        transfer has its amount in `repeated_nano` instead of `nano`, and answers no open request. */
     struct gm_broker_id transfer;
     uint64_t repeated_nano;
+    uint64_t unpaid_nano; /* This part of the credits that are given is unpaid earnings. */
 };
 
 bool gm_broker_other_partition_is_up(const struct gm_broker *broker, uint32_t partition);

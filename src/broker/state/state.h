@@ -19,8 +19,11 @@
 #include "broker/state/workers.h"
 
 struct gm_broker {
-    struct gm_broker_config config;                             /* as the terms have it */
-    struct gm_broker_config wanted;                             /* as it was started */
+    struct gm_broker_config config;                         /* as the terms have it */
+    struct gm_broker_config wanted;                         /* as it was started */
+    struct gm_broker_config stored;                         /* only its kept options (options.h) */
+    struct gm_key_public operators[GM_TERMS_OPERATORS_MAX]; /* of kept terms */
+    char wanted_currency[GM_TERMS_CURRENCY_SIZE];           /* of kept terms */
     char currency[sizeof(((struct gm_terms *)NULL)->currency)]; /* of the terms that hold */
     struct gm_hash audience;                                    /* thumbprint of the broker's key */
 
@@ -70,6 +73,7 @@ struct gm_broker {
     uint64_t offers_serial;      /* counts changes of what slots offer */
     uint64_t loaded_mono_ms;
     uint64_t presence_mono_ms; /* when the connected keys were last sampled */
+    uint64_t evicted_mono_ms;  /* when a job was last removed to make room */
     bool checks_wanted;        /* some answer may wait for its check */
     uint64_t house_mono_ms;    /* when a house worker was heard last, or this process began */
 
@@ -79,6 +83,16 @@ struct gm_broker {
     struct gm_broker_marks marks;
     uint64_t drawn; /* values taken from the event's randomness */
 };
+
+static inline struct gm_broker_fees gm_broker_fees_of(const struct gm_broker_config *terms)
+{
+    return (struct gm_broker_fees){.known = true,
+                                   .fee_ppm = terms->fee_ppm,
+                                   .burn_ppm = terms->burn_ppm,
+                                   .stake_ppm = terms->stake_ppm,
+                                   .demand_ppm = terms->demand_ppm,
+                                   .base_price = terms->price};
+}
 
 struct gm_broker_job_list {
     struct gm_broker_job *const *at;

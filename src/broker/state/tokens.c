@@ -50,8 +50,10 @@ enum gm_status gm_broker_sign_lease(struct gm_broker *broker, const struct gm_br
         .price = lease->price,
         .deadline_unix_ms = lease->granted_unix_ms + lease->length_ms,
     };
-    if (token.price != 0)
+    if (token.price != 0) {
         token.terms = gm_token_hash(gm_broker_text_view(&broker->ledger.book.terms));
+        lease->fees = gm_broker_fees_of(&broker->config);
+    }
     snprintf(token.profile, sizeof token.profile, "%s", gm_profile_name(work->profile));
     memcpy(token.nonce, lease->nonce, sizeof token.nonce);
     memcpy(token.job, lease->job.bytes, GM_ID_BYTES);

@@ -50,6 +50,7 @@ struct gm_broker_worker {
     struct gm_broker_stake stake;
     size_t payout_count;
     struct gm_broker_payout payouts[GM_BROKER_PAYOUTS_MAX]; /* Sorted by from_day. */
+    struct gm_broker_payout_trial payout_trial;
     /* The speed of each device and profile, measured on completed tasks, or 0 if unknown. */
     uint64_t flops_per_s[GM_SLOTS_MAX][GM_PROFILE_COUNT];
     /* The speeds under the tensor-core profiles, indexed by version, slot, and tensor25 or

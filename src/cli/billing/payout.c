@@ -40,9 +40,10 @@ const struct gm_verb gm_verb_payout = {
     .text = {.name = "payout",
              .usage = "ADDRESS --chain CHAIN [options]",
              .summary = "set the blockchain address that receives your pay",
-             .details = "The first address receives everything that the key has earned. After a "
-                        "change, the new address receives what is earned from one week later on. "
-                        "The transparency log records which address a key has named.",
+             .details = "The first address receives all earnings that were not paid out yet. It "
+                        "can be replaced until its first settlement, which waits a day. After a "
+                        "later change, the new address receives what is earned from one week "
+                        "later on. The transparency log records which address a key has named.",
              .options = payout_options,
              .operands_min = 1,
              .operands_max = 1},

@@ -85,10 +85,20 @@ static enum gm_status share_read(const struct gm_args *args, const char *option,
     return GM_OK;
 }
 
+/* Whether a list that the broker would keep is to be emptied. */
+static bool is_none(const struct gm_args *args, const char *option)
+{
+    size_t at = 0;
+    const char *first = gm_args_next(args, option, &at);
+    return first != NULL && strcmp(first, "none") == 0 && gm_args_next(args, option, &at) == NULL;
+}
+
 static enum gm_status operators_read(struct broker *broker, struct gm_broker_config *rules,
                                      struct gm_error *err)
 {
     uint64_t needed = 0;
+    if (is_none(broker->args, "--operator"))
+        return GM_OK;
     GM_TRY(
         gm_args_keys(broker->args, "--operator", broker->operators, &broker->operator_count, err));
     if (broker->operator_count > GM_TERMS_OPERATORS_MAX)
@@ -105,13 +115,18 @@ static enum gm_status operators_read(struct broker *broker, struct gm_broker_con
 static enum gm_status contracts_read(const struct gm_args *args, struct gm_broker_config *rules,
                                      struct gm_error *err)
 {
-    for (size_t i = 0; i < args->repeat_count; i++) {
+    for (size_t i = 0; i < args->repeat_count && !is_none(args, "--pays-on"); i++) {
         struct gm_chain_contract *contract = &rules->contracts[rules->contract_count];
         if (strcmp(args->repeats[i].name, "--pays-on") != 0)
             continue;
         if (rules->contract_count == GM_TERMS_CONTRACTS_MAX)
             return gm_error_set(err, GM_USAGE, "--pays-on: at most %d", GM_TERMS_CONTRACTS_MAX);
         GM_TRY(gm_chain_contract_parse(args->repeats[i].value, contract, err));
+        if (contract->chain != GM_CHAIN_SOLANA && !gm_chain_contract_names_token(contract))
+            return gm_error_set(err, GM_USAGE,
+                                "--pays-on: add the token's address, as in %s:0xTOKEN, so that no "
+                                "provider mistakes it for a wallet",
+                                args->repeats[i].value);
         for (size_t j = 0; j < rules->contract_count; j++) {
             if (rules->contracts[j].chain == contract->chain)
                 return gm_error_set(err, GM_USAGE, "--pays-on: one contract for each chain");
@@ -119,17 +134,6 @@ static enum gm_status contracts_read(const struct gm_args *args, struct gm_broke
         rules->contract_count++;
     }
     return GM_OK;
-}
-
-static void rebate_warn(const struct broker *broker, const char *option, uint64_t share_ppm,
-                        uint64_t burn_ppm)
-{
-    const uint64_t most_ppm = gm_terms_rebate_ppm(share_ppm, burn_ppm);
-    if (most_ppm < share_ppm)
-        gm_log(&broker->log, GM_LOG_WARN,
-               "%s rebates only %g %% of the fee, because a rebate never exceeds what --burn "
-               "takes, or what it leaves",
-               option, (double)most_ppm / 10000);
 }
 
 static enum gm_status prices_read(struct broker *broker, struct gm_broker_config *rules,
@@ -152,8 +156,6 @@ static enum gm_status prices_read(struct broker *broker, struct gm_broker_config
     GM_TRY(share_read(broker->args, "--burn", &rules->burn_ppm, err));
     GM_TRY(share_read(broker->args, "--fee-to-bonds", &rules->stake_ppm, err));
     GM_TRY(share_read(broker->args, "--fee-to-demand", &rules->demand_ppm, err));
-    rebate_warn(broker, "--fee-to-bonds", rules->stake_ppm, rules->burn_ppm);
-    rebate_warn(broker, "--fee-to-demand", rules->demand_ppm, rules->burn_ppm);
     return share_read(broker->args, "--fee", &rules->fee_ppm, err);
 }
 
@@ -183,6 +185,9 @@ static enum gm_status rules_make(struct broker *broker, struct gm_broker_config 
         return gm_error_set(err, GM_USAGE, "give either --closed or --open");
     if (closed || gm_args_has(broker->args, "--open"))
         rules->access = closed ? GM_ACCESS_CLOSED : GM_ACCESS_OPEN;
+    for (size_t i = 0; gm_broker_kept_option(i) != NULL; i++)
+        rules->kept_options |= (uint32_t)!gm_args_chosen(broker->args, gm_broker_kept_option(i))
+                               << i;
     rules->key = &broker->key;
     rules->house = broker->house;
     rules->house_count = broker->house_count;
@@ -349,21 +354,23 @@ static const struct gm_option broker_options[] = {
 };
 
 const struct gm_verb gm_verb_broker = {
-    .text = {.name = "broker",
-             .usage =
-                 "--key FILE --house KEY [options] | backup DIR TO | restore FROM DIR | check DIR"
-                 " | move FROM TO",
-             .summary = "run a broker, which schedules, verifies and bills tasks",
-             .details =
-                 "The broker stores every decision before it answers, so after a crash it resumes "
-                 "where it was. docs/guides/operate-a-broker.md explains how to run one.\n"
-                 "\n"
-                 "backup copies DIR to another folder, or updates that copy. check verifies the "
-                 "integrity of DIR. Both work while the broker runs. restore rebuilds DIR from a "
-                 "backup. move migrates the state of a stopped broker from DIR to PostgreSQL, or "
-                 "back. If the broker runs with --log, give these commands the same --log.",
-             .options = broker_options,
-             .operands_min = 0,
-             .operands_max = 3},
+    .text =
+        {.name = "broker",
+         .usage = "--key FILE --house KEY [options] | backup DIR TO | restore FROM DIR | check DIR"
+                  " | move FROM TO",
+         .summary = "run a broker, which schedules, verifies and bills tasks",
+         .details =
+             "The broker stores every decision before it answers, so after a crash it resumes "
+             "where it was. It keeps its terms, --notice, --disk, --keep-jobs and the numbers of "
+             "checkpoints until they are given again. docs/guides/operate-a-broker.md explains how "
+             "to run one.\n"
+             "\n"
+             "backup copies DIR to another folder, or updates that copy. check verifies the "
+             "integrity of DIR. Both work while the broker runs. restore rebuilds DIR from a "
+             "backup. move migrates the state of a stopped broker from DIR to PostgreSQL, or "
+             "back. If the broker runs with --log, give these commands the same --log.",
+         .options = broker_options,
+         .operands_min = 0,
+         .operands_max = 3},
     .run = broker_run,
 };

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "base/plain_text.h"
 #include "job/cost.h"
 
@@ -88,6 +89,7 @@ static enum gm_status partition_earnings_add(struct gm_market *market, void *ctx
     sum->total_nano += said->earned_nano;
     sum->held_nano += said->held_nano;
     sum->fee_nano += said->fee_nano;
+    sum->held_fee_nano += said->held_fee_nano;
     sum->disputes += said->disputes;
     sum->disputed_nano += said->disputed_nano;
     if (said->deadline_unix_s != 0 &&
@@ -118,10 +120,8 @@ uint64_t gm_earned_series_nano(const struct gm_earned *earned, size_t series)
 
 uint64_t gm_earned_net(const struct gm_earned *earned)
 {
-    const double due_nano = (double)earned->held_nano * (double)earned->fee_ppm / PPM;
-    const uint64_t kept_nano =
-        earned->total_nano > earned->fee_nano ? earned->total_nano - earned->fee_nano : 0;
-    return due_nano < (double)kept_nano ? kept_nano - (uint64_t)due_nano : 0;
+    return gm_u64_saturating_sub(gm_u64_saturating_sub(earned->total_nano, earned->fee_nano),
+                                 earned->held_fee_nano);
 }
 
 /* ---- estimating a provider's pay ---- */

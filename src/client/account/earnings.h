@@ -8,7 +8,7 @@
 struct gm_earned {
     uint64_t unix_s; /* the broker's time of this report */
     /* These are the fields of GM_MESSAGE_EARNINGS. */
-    uint64_t total_nano, held_nano, fee_nano, fee_ppm;
+    uint64_t total_nano, held_nano, fee_nano, held_fee_nano, fee_ppm;
     /* These also come from GM_MESSAGE_EARNINGS. */
     uint64_t disputes, disputed_nano, deadline_unix_s;
     uint64_t periods[GM_INCOME_PERIODS];

@@ -36,10 +36,13 @@ static void contracts_put(struct gm_buf *out, const struct gm_terms *terms)
     gm_cbor_put_array(out, terms->contract_count);
     for (size_t i = 0; i < terms->contract_count; i++) {
         const struct gm_chain_contract *contract = &terms->contracts[i];
-        gm_cbor_put_array(out, 3);
+        const bool has_token = gm_chain_contract_names_token(contract);
+        gm_cbor_put_array(out, 3 + has_token);
         gm_cbor_put_u64(out, contract->chain);
         gm_cbor_put_u64(out, contract->decimals);
         gm_cbor_put_bytes(out, contract->address, gm_chain_address_bytes(contract->chain));
+        if (has_token)
+            gm_cbor_put_bytes(out, contract->token, gm_chain_address_bytes(contract->chain));
     }
 }
 
@@ -114,6 +117,12 @@ static enum gm_status contract_read(struct gm_cbor_reader *r, struct gm_chain_co
                                 &contract->decimals));
     GM_TRY(gm_cbor_read_exact(r, "contract", contract->address,
                               gm_chain_address_bytes(contract->chain)));
+    if (contract->chain == GM_CHAIN_SOLANA || gm_cbor_items_left(r) == 0)
+        return gm_cbor_end(r);
+    GM_TRY(
+        gm_cbor_read_exact(r, "token", contract->token, gm_chain_address_bytes(contract->chain)));
+    if (!gm_chain_contract_names_token(contract))
+        return gm_error_set(r->err, GM_INVALID, "token: the address is zero");
     return gm_cbor_end(r);
 }
 

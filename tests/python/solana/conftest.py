@@ -97,7 +97,8 @@ def broker(tmp_path_factory):
         day = Day(home, number)
         with day.started(
             f"broker --open --key broker.key --house house.key.pub --dir state --listen {day.address} "
-            f"--replay-first 0 --segments never --price 1000000000 --pays-on solana:{MINT.pubkey()}:6"
+            "--replay-first 0 --segments never --price 1000000000 --notice 0 "
+            f"--pays-on solana:{MINT.pubkey()}:6"
         ):
             day.run("credit buyer.key.pub 100000 --key broker.key")
             if number == 4:  # The broker runs on day 4 only to close the third day.

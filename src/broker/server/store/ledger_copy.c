@@ -14,7 +14,7 @@ enum { CHUNK_ENTRIES = 512 };
 
 bool gm_broker_kind_is_ledger(enum gm_entry_kind kind)
 {
-    return kind == GM_ENTRY_KEY || kind == GM_ENTRY_DISPUTE ||
+    return kind == GM_ENTRY_KEY || kind == GM_ENTRY_DISPUTE || kind == GM_ENTRY_OPTIONS ||
            (kind >= GM_ENTRY_LOADED && kind <= GM_ENTRY_REVISION) || gm_entry_is_membership(kind) ||
            (kind >= GM_ENTRY_ACCOUNT && kind <= GM_ENTRY_MAIL && kind != GM_ENTRY_CURVE);
 }

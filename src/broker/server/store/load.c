@@ -30,6 +30,17 @@ static void usage(void *ctx, uint64_t *used_bytes, uint64_t *max_bytes)
     *max_bytes = gm_blob_store_quota_bytes(runner->blobs);
 }
 
+static bool is_disk_short(void *ctx)
+{
+    const struct gm_broker_runner *runner = ctx;
+    char *folder = gm_path_join(runner->config.folder, "blobs");
+    struct gm_disk disk;
+    const bool is_short = folder != NULL && gm_path_disk_space(folder, &disk, NULL) == GM_OK &&
+                          disk.available_bytes < disk.size_bytes / 10;
+    gm_mem_free(folder);
+    return is_short;
+}
+
 static enum gm_status lookup(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
                              struct gm_error *err)
 {
@@ -56,7 +67,8 @@ void gm_broker_runner_blobs(struct gm_broker_runner *runner, struct gm_broker_bl
                                     .has = blob_has,
                                     .read = part_read,
                                     .usage = usage,
-                                    .lookup = {runner, lookup}};
+                                    .lookup = {runner, lookup},
+                                    .is_disk_short = is_disk_short};
 }
 
 enum gm_status gm_broker_proofs_write(const struct gm_broker_runner *runner, struct gm_error *err)
@@ -80,6 +92,16 @@ enum gm_status gm_broker_proofs_write(const struct gm_broker_runner *runner, str
     return GM_OK;
 }
 
+/* The blobs were opened before the broker knew the --disk that it has kept. */
+static void disk_quota_follow(struct gm_broker_runner *runner)
+{
+    const uint64_t disk_bytes = gm_broker_config_of(runner->broker)->quotas.disk_bytes;
+    if (disk_bytes == runner->config.rules.quotas.disk_bytes)
+        return;
+    runner->config.disk_bytes_max = runner->config.rules.quotas.disk_bytes = disk_bytes;
+    gm_blob_store_quota_set(runner->blobs, disk_bytes);
+}
+
 static enum gm_status broker_load(struct gm_broker_runner *runner, struct gm_error *err)
 {
     struct gm_broker *broker;
@@ -95,6 +117,7 @@ static enum gm_status broker_load(struct gm_broker_runner *runner, struct gm_err
     (void)pthread_mutex_lock(&runner->core);
     gm_broker_free(runner->broker);
     runner->broker = broker;
+    disk_quota_follow(runner);
     runner->archive.current = false;
     runner->ahead = false;
     status = gm_broker_holds_update(&runner->holds, &runner->archive, runner->blobs, broker,

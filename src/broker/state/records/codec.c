@@ -111,6 +111,13 @@ struct gm_entry_key gm_broker_lot_key(const struct gm_broker_lot *lot)
     key_add(&key, lot->key.bytes, GM_KEY_SIZE);
     key_add_u64(&key, lot->day);
     key_add(&key, lot->job.bytes, GM_ID_BYTES);
+    if (!lot->fees.known)
+        return key;
+    key_add_u32(&key, lot->fees.fee_ppm);
+    key_add_u32(&key, lot->fees.burn_ppm);
+    key_add_u32(&key, lot->fees.stake_ppm);
+    key_add_u32(&key, lot->fees.demand_ppm);
+    key_add_u64(&key, lot->fees.base_price);
     return key;
 }
 

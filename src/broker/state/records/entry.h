@@ -7,7 +7,7 @@
 enum { GM_ENTRY_KEY_MAX = 96, GM_ENTRY_VALUE_MAX = 4 << 20 };
 
 /* The version of the entries, which migrate.h brings every store to. It is always odd. */
-enum { GM_STORE_VERSION = 19 };
+enum { GM_STORE_VERSION = 21 };
 
 /* Numbers are stable: they are in stored records. */
 enum gm_entry_kind {
@@ -20,7 +20,7 @@ enum gm_entry_kind {
     GM_ENTRY_STAGE = 7,       /* key, root: a blob that waits for a submission */
     GM_ENTRY_PAST = 8,        /* job, task: a result of a kept step, for the buyer to redo */
     GM_ENTRY_ACCOUNT = 9,     /* its name: a balance */
-    GM_ENTRY_LOT = 10,        /* key, day, job: pay that is held back */
+    GM_ENTRY_LOT = 10,        /* key, day, job, fees: pay that is held back */
     GM_ENTRY_ORDER = 11,      /* number: the request behind a recent credit or debit */
     GM_ENTRY_BOOK = 12,       /* the ledger, without a key */
     GM_ENTRY_CURVE = 13,      /* job, block: losses of steps */
@@ -36,6 +36,7 @@ enum gm_entry_kind {
     GM_ENTRY_DEVICE = 24,     /* key, slot: what a connected device has said (devices.h) */
     GM_ENTRY_FEED = 25,       /* job, step: its data and its answers (feeds.h) */
     GM_ENTRY_DISPUTE = 26,    /* both leases: part of the ledger (dispute_records.h) */
+    GM_ENTRY_OPTIONS = 27,    /* without a key: part of the ledger (options.h) */
     /* Without a key: the ledger was brought up to date from its copy, and the jobs do not know
        it yet. Holds the place in the log that they knew of. */
     GM_ENTRY_RESTORED = 32,

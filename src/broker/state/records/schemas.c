@@ -181,6 +181,7 @@ const struct gm_schema_field gm_broker_job_fields[] = {
     JOB(47, federation.needs_all_rounds, BIT, .optional = true),
     JOB(48, twins, BIT, .optional = true),
     JOB(50, members_only, BIT, .optional = true),
+    JOB(51, fetched, BIT, .optional = true),
     GM_SCHEMA_END,
 };
 
@@ -280,14 +281,31 @@ const struct gm_schema_field gm_broker_lease_fields[] = {
     GM_SCHEMA_END,
 };
 
+#define FEES(...) GM_SCHEMA_FIELD(struct gm_broker_fees, __VA_ARGS__)
+const struct gm_schema_field gm_broker_fees_fields[] = {
+    FEES(0, fee_ppm, UINT, .max = GM_PPM),
+    FEES(1, burn_ppm, UINT, .max = GM_PPM),
+    FEES(2, stake_ppm, UINT, .max = GM_PPM),
+    FEES(3, demand_ppm, UINT, .max = GM_PPM),
+    FEES(4, base_price, UINT),
+    GM_SCHEMA_END,
+};
+
+const struct gm_schema_field gm_broker_lease_last_fields[] = {
+    LEASE(64, fees, &gm_schema_array, .items = gm_broker_fees_fields, .flag = OF_LEASE(fees.known)),
+    GM_SCHEMA_END,
+};
+
 void gm_broker_lease_encode(const struct gm_broker_lease *lease, struct gm_buf *out)
 {
     gm_cbor_put_map(
         out, gm_schema_pairs_count(gm_broker_lease_fields, lease) +
-                 (lease->segment == NULL ? 0 : gm_broker_segment_pair_count(lease->segment)));
+                 (lease->segment == NULL ? 0 : gm_broker_segment_pair_count(lease->segment)) +
+                 gm_schema_pairs_count(gm_broker_lease_last_fields, lease));
     gm_schema_pairs_put(gm_broker_lease_fields, lease, out);
     if (lease->segment != NULL)
         gm_broker_segment_encode(lease->segment, out);
+    gm_schema_pairs_put(gm_broker_lease_last_fields, lease, out);
 }
 
 /* ---- workers and uploads ---- */
@@ -418,6 +436,8 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
     GM_SCHEMA_GROUP(26, "presence", presence_fields, .optional = true),
     WORKER(27, proven, &gm_schema_list, .items = proven_name_fields, .optional = true,
            .kept = worker_has_names, GM_SCHEMA_LIST(struct gm_broker_worker, proven, proven_count)),
+    WORKER(28, payout_trial.named_unix_ms, UINT, .optional = true),
+    WORKER(29, payout_trial.named_count, UINT, .optional = true),
     GM_SCHEMA_END,
 };
 
@@ -435,12 +455,15 @@ const struct gm_schema_field gm_broker_account_fields[] = {
     ACCOUNT(1, row.change_nano, &gm_schema_int),
     ACCOUNT(2, row.count, UINT),
     ACCOUNT(3, row.chain, BYTES),
+    ACCOUNT(4, unpaid_nano, UINT, .optional = true, .max = INT64_MAX),
+    ACCOUNT(5, budgeted_nano, UINT, .optional = true),
     GM_SCHEMA_END,
 };
 
 const struct gm_schema_field gm_broker_lot_fields[] = {
     GM_SCHEMA_FIELD(struct gm_broker_lot, 0, nano, UINT, .max = INT64_MAX),
     GM_SCHEMA_FIELD(struct gm_broker_lot, 1, owner, BYTES),
+    GM_SCHEMA_FIELD(struct gm_broker_lot, 2, wanted_nano, UINT, .optional = true),
     GM_SCHEMA_END,
 };
 

@@ -8,9 +8,10 @@
 
 extern const struct gm_schema_field gm_broker_job_fields[], gm_broker_tally_fields[],
     gm_broker_kept_fields[], gm_broker_task_fields[], gm_broker_past_fields[],
-    gm_broker_lease_fields[], gm_broker_worker_fields[], gm_broker_staged_fields[],
-    gm_broker_account_fields[], gm_broker_lot_fields[], gm_broker_debt_fields[],
-    gm_broker_order_fields[], gm_broker_book_fields[], gm_broker_partition_fields[],
+    gm_broker_lease_fields[], gm_broker_lease_last_fields[], gm_broker_fees_fields[],
+    gm_broker_worker_fields[], gm_broker_staged_fields[], gm_broker_account_fields[],
+    gm_broker_lot_fields[], gm_broker_debt_fields[], gm_broker_order_fields[],
+    gm_broker_book_fields[], gm_broker_partition_fields[],
     gm_broker_bytes_fields[]; /* This table encodes a bare struct gm_bytes. */
 
 /* The CBOR keys of extra data that follows a table's fields in the same map. */

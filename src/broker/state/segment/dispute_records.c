@@ -4,6 +4,7 @@
 
 #include "broker/state/list.h"
 #include "broker/state/records/record.h"
+#include "broker/state/records/schemas.h"
 #include "broker/state/segment/feeds.h"
 #include "broker/state/segment/phase.h"
 #include "broker/state/segment/provenance.h"
@@ -25,6 +26,9 @@ static const struct gm_schema_field party_fields[] = {
 };
 
 #define RECORD(...) GM_SCHEMA_FIELD(struct gm_broker_dispute_record, __VA_ARGS__)
+#define FEES(number, side)                                                                         \
+    RECORD(number, parties[side].fees, &gm_schema_array, .items = gm_broker_fees_fields,           \
+           .flag = GM_SCHEMA_MEMBER(struct gm_broker_dispute_record, parties[side].fees.known))
 static const struct gm_schema_field record_fields[] = {
     RECORD(0, job, &gm_schema_bytes),
     RECORD(1, phase, &gm_schema_uint, .max = GM_BROKER_RECORD_ENDED),
@@ -34,6 +38,8 @@ static const struct gm_schema_field record_fields[] = {
     RECORD(5, output, &gm_schema_bytes),
     RECORD(6, parties[GM_BROKER_DEFENDER], &gm_schema_array, .items = party_fields),
     RECORD(7, parties[GM_BROKER_CHALLENGER], &gm_schema_array, .items = party_fields),
+    FEES(8, GM_BROKER_DEFENDER),
+    FEES(9, GM_BROKER_CHALLENGER),
     GM_SCHEMA_END,
 };
 
@@ -58,10 +64,8 @@ static enum gm_status record_put(const struct gm_broker_dispute_record *record,
     return status;
 }
 
-/* Writes the record and increments the ledger's revision, which tells a restored store that the
-   mirror is newer even if no credits have moved. */
-static enum gm_status record_store(struct gm_broker *broker,
-                                   const struct gm_broker_dispute_record *record)
+enum gm_status gm_broker_dispute_record_store(struct gm_broker *broker,
+                                              const struct gm_broker_dispute_record *record)
 {
     GM_TRY(record_put(record, broker->out));
     return gm_broker_ledger_revision_bump(broker);
@@ -171,16 +175,16 @@ enum gm_status gm_broker_dispute_record_phase_set(struct gm_broker *broker,
 {
     record->phase = phase;
     record->since_unix_ms = broker->event->now.unix_ms;
-    return record_store(broker, record);
+    return gm_broker_dispute_record_store(broker, record);
 }
 
 static struct gm_broker_disputant disputant_of_run(const struct gm_broker_job *job,
                                                    const struct gm_broker_segment *run)
 {
     const struct gm_broker_lease *lease = run->lease;
-    return (struct gm_broker_disputant){lease->key, lease->id,
-                                        gm_broker_segment_done_flops(job, run),
-                                        lease->verdict == GM_VERDICT_PENDING ? lease->price : 0};
+    return (struct gm_broker_disputant){
+        lease->key, lease->id, gm_broker_segment_done_flops(job, run),
+        lease->verdict == GM_VERDICT_PENDING ? lease->price : 0, lease->fees};
 }
 
 enum gm_status gm_broker_dispute_record_open(struct gm_broker *broker,
@@ -238,7 +242,7 @@ enum gm_status gm_broker_dispute_lease_price_clear(struct gm_broker *broker,
         if (party->price == 0 || !gm_broker_id_equal(&party->lease, &lease))
             continue;
         party->price = 0;
-        GM_TRY(record_store(broker, &broker->disputes[i / 2]));
+        GM_TRY(gm_broker_dispute_record_store(broker, &broker->disputes[i / 2]));
     }
     return GM_OK;
 }

@@ -27,7 +27,8 @@ struct gm_broker_dispute_record {
         struct gm_key_public key;
         struct gm_broker_id lease;
         uint64_t flops, price; /* A price of 0 means that no pay is held for this party. */
-    } parties[2];              /* Indexed by enum gm_broker_party. */
+        struct gm_broker_fees fees;
+    } parties[2]; /* Indexed by enum gm_broker_party. */
 };
 
 /* These return a hash of the input, and of the output, of one of the run's committed steps. */
@@ -51,6 +52,10 @@ enum gm_status gm_broker_dispute_record_phase_set(struct gm_broker *broker,
                                                   enum gm_broker_record_phase phase) GM_MUST_USE;
 enum gm_status gm_broker_dispute_record_drop(struct gm_broker *broker,
                                              struct gm_broker_dispute_record *record) GM_MUST_USE;
+/* Writes the record and increments the ledger's revision, which tells a restored store that the
+   mirror is newer even if no credits have moved. */
+enum gm_status gm_broker_dispute_record_store(
+    struct gm_broker *broker, const struct gm_broker_dispute_record *record) GM_MUST_USE;
 /* Clears the lease's price in all dispute records, because it has been paid or never will be. */
 enum gm_status gm_broker_dispute_lease_price_clear(struct gm_broker *broker,
                                                    struct gm_broker_id lease) GM_MUST_USE;
