@@ -28,8 +28,8 @@ proxy quick threads|bench --show none --quick --threads 1 --proxy none --svg plo
 broker-key|bench --broker-key none --out report
 log|broker move none other --log log --json
 dir public-log|broker check none --log log --dir other --public-log
-fee http-token max-download operators-needed|broker --http-token t --max-download 1Mbit --operators-needed 1 --fee 1%
-burn|broker --price 1 --deposit 2 --burn 1%
+http-token max-download operators-needed|broker --http-token t --max-download 1Mbit --operators-needed 1 --fee 1%
+|broker --price 1 --deposit 2 --burn 1%
 |broker --price 1 --fee 1% --burn 1% --http 127.0.0.1:0 --public-log
 follow policy|data remove none --policy none --follow
 |data add name none --policy none
