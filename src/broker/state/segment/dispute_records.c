@@ -75,6 +75,7 @@ static enum gm_status record_add(struct gm_broker *broker, struct gm_broker_disp
 {
     GM_TRY(GM_LIST_ROOM(broker->disputes, broker->dispute_count, broker->dispute_capacity));
     *out = &broker->disputes[broker->dispute_count++];
+    **out = (struct gm_broker_dispute_record){.step = 0};
     return GM_OK;
 }
 
