@@ -8,7 +8,7 @@ gm_library(NAME gm_broker FOLDER broker
     devices/disk_turns.c devices/failures.c devices/machines.c devices/presence.c devices/siblings.c devices/sites.c devices/uplink.c
     jobs/access.c jobs/ban.c jobs/blob_grants.c jobs/capacity_task.c jobs/checkpoints.c jobs/job.c jobs/job_end.c
     jobs/job_open.c jobs/kept_results.c jobs/lease.c jobs/loss_curve.c jobs/recheck.c jobs/segment_end.c
-    jobs/lost_disputes.c jobs/retention.c jobs/share.c jobs/takeover.c jobs/task_inputs.c jobs/unanswered.c jobs/upload_cap.c
+    jobs/lost_disputes.c jobs/share.c jobs/takeover.c jobs/task_inputs.c jobs/unanswered.c jobs/upload_cap.c
     members/admitted.c members/change.c members/expel.c members/invitations.c members/names.c members/records.c
     members/requests.c members/rules.c
     report/curve.c report/explain.c report/info.c report/listing.c report/metrics.c report/offers.c
@@ -16,7 +16,7 @@ gm_library(NAME gm_broker FOLDER broker
     report/tables.c report/timeline.c
     schedule/ask.c schedule/expiry.c schedule/grant.c schedule/missing.c schedule/partition_work.c schedule/pick.c
     schedule/progress.c schedule/quota.c schedule/reserve.c schedule/share_requests.c schedule/stage.c
-    schedule/submit.c
+    schedule/retention.c schedule/submit.c
     segment/commit.c segment/deadline.c segment/diloco_plan.c segment/diloco_settle.c segment/dispute.c
     segment/divergence.c segment/early_end.c segment/feed.c segment/plan.c segment/query.c segment/replay.c segment/second_plan.c
     segment/grant.c segment/settle.c

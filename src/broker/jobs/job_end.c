@@ -9,7 +9,6 @@
 #include "broker/devices/sites.h"
 #include "broker/jobs/checkpoints.h"
 #include "broker/jobs/job.h"
-#include "broker/jobs/retention.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/unanswered.h"
 #include "broker/state/query.h"
@@ -209,8 +208,9 @@ enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job 
         gm_broker_job_step_set(job, gm_broker_job_head(job));
     GM_TRY(job_leave(broker, job));
     char kept[GM_TEXT_SIZE_CHARS];
-    const uint64_t kept_ms = gm_broker_job_kept_ms(broker, job);
-    return gm_broker_out_line(
-        broker->out, GM_LOG_INFO, "job %s: %s; its weights are kept for %s", job->recipe.name,
-        job->text, kept_ms == 0 ? "good" : gm_text_from_seconds(kept, (double)kept_ms / 1000));
+    const uint64_t kept_ms = broker->config.job_kept_ms;
+    return gm_broker_out_line(broker->out, GM_LOG_INFO, "job %s: %s; its weights are kept for %s%s",
+                              job->recipe.name, job->text, kept_ms == 0 ? "" : "at least ",
+                              kept_ms == 0 ? "good"
+                                           : gm_text_from_seconds(kept, (double)kept_ms / 1000));
 }

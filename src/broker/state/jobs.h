@@ -268,7 +268,7 @@ struct gm_broker_job {
     /* The share of tokens that are not padding, as in SUBMIT. It is not stored. */
     uint64_t real_ppm;
     uint64_t submitted_unix_ms, ended_unix_ms;
-    bool fetched; /* The owner has fetched the result since the job ended (jobs/retention.h). */
+    bool fetched; /* The owner has fetched the result since the job ended (schedule/retention.h). */
     /* The worker keys that the owner agrees to pay although their work cannot be checked. */
     struct gm_broker_text payees;
     /* The keys and groups that may compute the job (members.h), or empty for anybody. */

@@ -75,7 +75,7 @@ enum gm_status gm_broker_no_job(struct gm_broker *broker)
     char text[GM_WIRE_TEXT_MAX] = "no such job";
     if (broker->config.job_kept_ms != 0)
         gm_text_append(text, sizeof text,
-                       "; those that have ended are removed after %s, if paid from their fetch",
+                       "; those that have ended are removed after %s at the earliest",
                        gm_text_from_seconds(after, (double)broker->config.job_kept_ms / 1000));
     return gm_broker_refused_because(broker, GM_REASON_NO_JOB,
                                      gm_broker_refuse(broker, GM_NOT_FOUND, text));

@@ -1,8 +1,8 @@
 /* How long an ended job is kept. The period of --keep-jobs begins when the job ends, and again when
    its owner first fetches it. A paid result waits longer for that fetch, while the disk has room.
  */
-#ifndef GM_BROKER_JOBS_RETENTION_H
-#define GM_BROKER_JOBS_RETENTION_H
+#ifndef GM_BROKER_SCHEDULE_RETENTION_H
+#define GM_BROKER_SCHEDULE_RETENTION_H
 
 #include "broker/state/state.h"
 

@@ -1,10 +1,9 @@
-#include "broker/jobs/retention.h"
+#include "broker/schedule/retention.h"
 
 #include "base/mem.h"
 #include "base/os/clock.h"
 #include "base/text.h"
 #include "broker/billing/budget.h"
-#include "broker/defaults.h"
 #include "broker/jobs/checkpoints.h"
 #include "broker/jobs/job_open.h"
 #include "broker/schedule/requester.h"
@@ -14,6 +13,7 @@
 #include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
 
+enum { UNFETCHED_DAYS = 90 };
 /* The pause after a removal lets the sweep of blobs show how much that has freed. */
 enum { EVICT_EVERY_MS = 60000 };
 
@@ -26,7 +26,7 @@ uint64_t gm_broker_job_kept_ms(const struct gm_broker *broker, const struct gm_b
 {
     const uint64_t kept_ms = broker->config.job_kept_ms;
     return kept_ms != 0 && awaits_fetch(job)
-               ? gm_u64_max(kept_ms, (uint64_t)GM_DEFAULT_UNFETCHED_DAYS * GM_DAY_MS)
+               ? gm_u64_max(kept_ms, (uint64_t)UNFETCHED_DAYS * GM_DAY_MS)
                : kept_ms;
 }
 
