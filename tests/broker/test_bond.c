@@ -186,14 +186,16 @@ static void staked_cheater_catch(uint64_t bond_nano, uint64_t *harm, uint64_t *l
 
 Test(bond_request_send, of_a_liar_pays_who_was_harmed_and_half_of_the_rest_is_burnt)
 {
-    uint64_t harm, amends;
-    staked_cheater_catch(UINT64_C(1) << 50, &harm, &amends);
-    cr_assert_gt(harm, 0);
-    cr_assert_eq(amends, harm);
-    const uint64_t rest = (UINT64_C(1) << 50) - harm;
-    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), rest / 2);
-    cr_assert_eq(account_balance_nano(GM_ACCOUNT_BURNT, 0), rest - rest / 2);
-    payday_close(&payday);
+    for (uint64_t odd = 0; odd < 2; odd++) {
+        uint64_t harm, amends;
+        staked_cheater_catch((UINT64_C(1) << 50) + odd, &harm, &amends);
+        cr_assert_gt(harm, 0);
+        cr_assert_eq(amends, harm);
+        const uint64_t rest = (UINT64_C(1) << 50) + odd - harm;
+        cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), rest / 2);
+        cr_assert_eq(account_balance_nano(GM_ACCOUNT_BURNT, 0), rest - rest / 2);
+        payday_close(&payday);
+    }
 }
 
 Test(bond_request_send, that_is_too_small_goes_to_the_harmed_alone)

@@ -134,3 +134,31 @@ Test(kept, a_restored_backup_without_options_keeps_the_terms_and_the_storage)
     cr_assert(kept->job_kept_ms == 0 && kept->quotas.disk_bytes == 9 &&
               kept->notice_ms == 2 * GM_DAY_MS);
 }
+
+Test(kept, a_restart_without_options_keeps_a_proposal_that_has_a_signature)
+{
+    const struct gm_lab_options options = market_options(STEPS);
+    const struct gm_message ask = {.type = GM_MESSAGE_PROPOSED_ASK};
+    struct gm_message assent = {.type = GM_MESSAGE_ASSENT};
+    struct gm_terms_token terms;
+    struct gm_buf token;
+    market_open(&market, &options, 0);
+    const struct gm_key_public operators[] = {desk->keys[THIRD].public_key,
+                                              desk->keys[FOURTH].public_key};
+    desk->config.operators = operators;
+    desk->config.operator_count = desk->config.operators_needed = 2;
+    for (uint32_t fee_ppm = 1; fee_ppm <= 2; fee_ppm++) {
+        desk->config.fee_ppm = fee_ppm;
+        gm_desk_restart(desk);
+        gm_desk_tick(desk, 1);
+    }
+    cr_assert_eq(gm_terms_token_open(&terms, gm_desk_ask(desk, THIRD, &ask)->proposed.token, NULL),
+                 GM_OK);
+    gm_buf_init(&token, GM_TOKEN_BYTES_MAX);
+    cr_assert_eq(gm_terms_token_sign(&terms, &desk->keys[THIRD], &token, NULL), GM_OK);
+    assent.assent.token = gm_buf_view(&token);
+    cr_assert_eq(gm_desk_ask(desk, THIRD, &assent)->type, GM_MESSAGE_OK);
+    gm_buf_fini(&token);
+    bare_restart();
+    cr_assert_eq(gm_desk_ask(desk, FOURTH, &ask)->proposed.lacking, 1);
+}

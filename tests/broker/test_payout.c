@@ -130,6 +130,36 @@ Test(payout, a_debit_pays_the_oldest_earnings_whichever_address_they_were_for)
     payday_close(&payday);
 }
 
+Test(payout, each_address_gets_its_own_work_after_the_fee_although_that_was_in_escrow)
+{
+    default_payday_open(100000);
+    first_address_pay(1);
+    const double task = (double)settled_total_nano(8453, homes[0]);
+    address_expect_ok(8453, homes[1]);
+    payday_wait(&payday, 6);
+    payday_work(&payday, GM_DESK_WORKER, 3);
+    payday_wait(&payday, 1);
+    payday_settle(&payday);
+    payday_work(&payday, GM_DESK_WORKER, 2);
+    payday_wait(&payday, 9);
+    payday_settle(&payday);
+    cr_assert_float_eq((double)settled_total_nano(8453, homes[0]), 4 * task, 5);
+    cr_assert_float_eq((double)settled_total_nano(8453, homes[1]), 2 * task, 5);
+    payday_close(&payday);
+}
+
+Test(payout, a_days_settlement_does_not_grow_when_it_is_asked_for_again)
+{
+    default_payday_open(0);
+    first_address_pay(1);
+    const uint64_t first = settled_total_nano(8453, homes[0]);
+    payday_work(&payday, GM_DESK_WORKER, 25);
+    cr_assert_gt(payday_free_balance_nano(&payday, GM_DESK_WORKER), 0);
+    payday_settle(&payday);
+    cr_assert_eq(settled_total_nano(8453, homes[0]), first);
+    payday_close(&payday);
+}
+
 Test(payout, another_address_gets_what_is_earned_from_a_week_later_on)
 {
     default_payday_open(0);
