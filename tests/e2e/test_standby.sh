@@ -90,6 +90,7 @@ log=$dir/one-log
 "$gradmill" broker move "$postgres_url" "$dir/broker" --json >"$dir/moved.json" || fail "the state does not move"
 address=$first
 port=$port_first
-broker_start --price 1
+rm "$dir"/broker/needs-* # It also does without the bucket or its own log.
+broker_start # The terms have moved with the state.
 job_wait
 say "ok: the state moved to a file"
