@@ -1,7 +1,7 @@
 gm_library(NAME gm_broker FOLDER broker
-  SOURCES broker.c decode.c flush.c heartbeat.c hello.c partitions.c restore.c
-    migrate.c migrate_19.c migrate_protocol.c
-    billing/anonymous.c
+  SOURCES broker.c decode.c flush.c heartbeat.c hello.c options.c partitions.c restore.c
+    migrate.c migrate_19.c migrate_21.c migrate_protocol.c
+    billing/anonymous.c billing/origin.c
     billing/stake.c billing/budget.c billing/credits.c billing/history.c billing/income.c billing/ledger.c
     billing/pay.c billing/payout.c billing/price.c billing/request.c billing/settle.c billing/terms.c
     devices/base_allowance.c devices/choice.c devices/clones.c devices/fit.c devices/groups.c devices/pairs.c devices/rate.c devices/second_key.c
@@ -16,7 +16,7 @@ gm_library(NAME gm_broker FOLDER broker
     report/tables.c report/timeline.c
     schedule/ask.c schedule/expiry.c schedule/grant.c schedule/missing.c schedule/partition_work.c schedule/pick.c
     schedule/progress.c schedule/quota.c schedule/reserve.c schedule/share_requests.c schedule/stage.c
-    schedule/submit.c
+    schedule/retention.c schedule/submit.c
     segment/commit.c segment/deadline.c segment/diloco_plan.c segment/diloco_settle.c segment/dispute.c
     segment/divergence.c segment/early_end.c segment/feed.c segment/plan.c segment/query.c segment/replay.c segment/second_plan.c
     segment/grant.c segment/settle.c

@@ -192,6 +192,7 @@ enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job 
     job->recheck.closing = GM_BROKER_CLOSING_FOR_DISPUTES;
     job->recheck.choice = job->recheck.choice == GM_RECHECK_KEEP ? GM_RECHECK_KEEP : 0;
     job->budget.stopped_unix_ms = 0;
+    job->fetched = false; /* a recheck may have replaced the weights */
     job->dirty = true;
     GM_TRY(gm_broker_tasks_close(broker, job, 0));
     const bool loses = behind || gm_broker_job_progress(job) < progress;
@@ -208,7 +209,8 @@ enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job 
     GM_TRY(job_leave(broker, job));
     char kept[GM_TEXT_SIZE_CHARS];
     const uint64_t kept_ms = broker->config.job_kept_ms;
-    return gm_broker_out_line(
-        broker->out, GM_LOG_INFO, "job %s: %s; its weights are kept for %s", job->recipe.name,
-        job->text, kept_ms == 0 ? "good" : gm_text_from_seconds(kept, (double)kept_ms / 1000));
+    return gm_broker_out_line(broker->out, GM_LOG_INFO, "job %s: %s; its weights are kept for %s%s",
+                              job->recipe.name, job->text, kept_ms == 0 ? "" : "at least ",
+                              kept_ms == 0 ? "good"
+                                           : gm_text_from_seconds(kept, (double)kept_ms / 1000));
 }
