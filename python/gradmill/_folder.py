@@ -127,17 +127,21 @@ class Files:
                 with contextlib.suppress(OSError):  # Some file systems have no locks.
                     fcntl.flock(file, fcntl.LOCK_EX)
                 yield file
-            for path in _numbered_paths(self._folder, name):
-                if not os.path.lexists(path):
-                    path = self._destination(name) / path.name
-                    self._created.append(path)
-                    shutil.move(partial, path)
-                    break
-                if filecmp.cmp(partial, path, shallow=False):
-                    break
-            self.used.append(path)
+                file.flush()
+                self.used.append(self._place(partial, name))
         finally:
             partial.unlink(missing_ok=True)
+
+    def _place(self, partial: Path, name: str) -> Path:
+        for path in _numbered_paths(self._folder, name):
+            if not os.path.lexists(path):
+                path = self._destination(name) / path.name
+                self._created.append(path)
+                shutil.move(partial, path)
+                break
+            if filecmp.cmp(partial, path, shallow=False):
+                break
+        return path
 
     def is_new(self, path: Path) -> bool:
         return path in self._created

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "buyer/calls.h"
 #include "buyer/feed_best.h"
+#include "buyer/fetched.h"
 #include "buyer/folder.h"
 #include "buyer/job_json.h"
 #include "buyer/job_page.h"
@@ -20,103 +21,13 @@
 #include "client/assurance.h"
 #include "client/recheck.h"
 #include "job/best.h"
-#include "job/diloco.h"
 #include "train/result/result_files.h"
 #include "train/result/result_finish.h"
-#include "train/run/loss_log.h"
 #include "train/run/origin.h"
 #include "train/run/rewards.h"
 #include "train/run/states.h"
 
 const struct gm_option gm_fetch_options[] = {GM_FETCH_OPTIONS, {NULL, NULL, NULL, NULL}};
-
-uint32_t gm_buyer_update_count(const struct gm_recipe *recipe, uint32_t steps)
-{
-    if (!recipe->fed || steps == 0)
-        return steps;
-    const struct gm_rollout_schedule schedule = gm_recipe_schedule(recipe);
-    return gm_rollout_batch_at(&schedule, steps - 1).updates;
-}
-
-static uint32_t update_count_of(const struct gm_fetched *fetched, uint32_t steps)
-{
-    return gm_buyer_update_count(&fetched->recipe, steps);
-}
-
-/* Counts the federated rounds before the fetched weights that have trained nothing. */
-static uint32_t lost_rounds_of(const struct gm_fetched *fetched)
-{
-    const struct gm_buf *curve = &fetched->curve;
-    const size_t end = gm_u64_min(fetched->step, curve->size_bytes / GM_POINT_BYTES);
-    uint32_t count = 0;
-    for (size_t i = 0; fetched->recipe.site_count > 0 && i < end; i++)
-        count += gm_load_u32(curve->data + i * GM_POINT_BYTES) == GM_LOSS_LOST_ROUND;
-    return count;
-}
-
-/* The training loss of the step that led to the weights of `step`. */
-static float loss_of(const struct gm_fetched *fetched, uint32_t step)
-{
-    return step > 0 ? gm_job_point_loss(gm_buf_view(&fetched->curve), step - 1) : NAN;
-}
-
-static float validation_loss_of(const struct gm_fetched *fetched, uint32_t step)
-{
-    return gm_best_loss(gm_buf_view(&fetched->curve), step);
-}
-
-/* Returns the learning rate of a step, or under DiLoCo that of the round's last inner step. */
-static float learning_rate_of(const struct gm_fetched *fetched, uint32_t step)
-{
-    const struct gm_recipe *recipe = &fetched->recipe;
-    return gm_graph_learning_rate(
-        fetched->update,
-        gm_diloco_is_outer(recipe) ? gm_diloco_steps_after(&recipe->diloco, step + 1) - 1 : step);
-}
-
-/* Writes the loss log that `train` leaves beside a model, with the metrics that the broker
-   records. */
-static void log_write(const struct gm_fetched *fetched, const struct gm_reward_history *rewards,
-                      const char *dir)
-{
-    struct gm_loss_log log;
-    gm_loss_log_open(&log, dir, 0);
-    log.rounds = gm_diloco_is_outer(&fetched->recipe);
-    log.rewards = rewards;
-    gm_loss_log_validation_reward(&log, 0);
-    for (uint32_t step = 0; step < fetched->curve.size_bytes / GM_POINT_BYTES; step++) {
-        const uint32_t updates = update_count_of(fetched, step + 1);
-        if (updates == update_count_of(fetched, step))
-            continue;
-        const struct gm_step_metrics figures = {.loss = loss_of(fetched, step + 1),
-                                                .learning_rate =
-                                                    learning_rate_of(fetched, updates - 1),
-                                                .grad_norm = NAN,
-                                                .tokens_per_s = NAN,
-                                                .reward_std = NAN};
-        gm_loss_log_evaluation(&log, step, validation_loss_of(fetched, step), NULL);
-        gm_loss_log_step(&log, updates, figures);
-        gm_loss_log_validation_reward(&log, updates);
-    }
-    gm_loss_log_close(&log, dir, fetched->recipe.name);
-}
-
-/* Detects that loss.svg was not written because the disk is full, since the log writer reports no
-   failures. A log that fills the disk makes the next file fail too, but a failed plot frees its
-   space again. The plot is smaller than the log plus FRAME_BYTES. */
-static enum gm_status loss_plot_space_check(const char *dir, struct gm_error *err)
-{
-    enum { FRAME_BYTES = 8192 };
-    char drawing[GM_PATH_MAX] = "", log[GM_PATH_MAX] = "";
-    struct gm_disk disk;
-    gm_text_append(drawing, sizeof drawing, "%s/loss.svg", dir);
-    gm_text_append(log, sizeof log, "%s/log.jsonl", dir);
-    if (gm_path_exists(drawing) || gm_path_disk_space(dir, &disk, NULL) != GM_OK ||
-        disk.size_bytes == 0 || disk.available_bytes >= gm_path_size_bytes(log) + FRAME_BYTES)
-        return GM_OK;
-    return gm_error_because(err, GM_REASON_DISK_FULL,
-                            gm_error_set(err, GM_NO_SPACE, "%s: the disk has no room", drawing));
-}
 
 /* ---- provenance ---- */
 
@@ -146,7 +57,7 @@ static json_t *checkpoint_hashes_get(struct gm_market *market, const uint8_t id[
                                      const struct gm_fetched *fetched, const struct claim *claim)
 {
     const uint32_t every = fetched->recipe.fed ? 0 : fetched->recipe.checkpoint_every;
-    const uint32_t step = update_count_of(fetched, fetched->step);
+    const uint32_t step = gm_fetched_update_count(fetched, fetched->step);
     if (step == 0 || claim->step != fetched->step || !gm_profile_is_exact(fetched->recipe.profile))
         return NULL;
     json_t *states = json_array();
@@ -211,34 +122,6 @@ static json_t *report_json(const struct gm_job_view *view, uint32_t step)
                          view->disputed_steps != 0 || view->second == GM_SECOND_EVEN);
 }
 
-/* Collects the facts for the result's files. A GRPO job's losses are left out, since they say
-   nothing about the model's quality. */
-static struct gm_run_facts run_facts_collect(const struct gm_fetched *fetched,
-                                             const struct gm_reward_history *rewards)
-{
-    const bool rewarded = fetched->recipe.fed;
-    return (struct gm_run_facts){
-        .name = fetched->recipe.name,
-        .profile = fetched->recipe.profile,
-        .release = gm_release,
-        .job_hash = fetched->job_hash,
-        .params = fetched->params,
-        .step = update_count_of(fetched, fetched->step) - lost_rounds_of(fetched),
-        .lost_rounds = lost_rounds_of(fetched),
-        .step_count = update_count_of(fetched, fetched->recipe.step_count),
-        .rewarded = rewarded,
-        .rewards = rewards,
-        .diloco = fetched->recipe.diloco,
-        .federated = fetched->recipe.site_count > 0 ? &fetched->recipe : NULL,
-        .loss_first = rewarded ? NAN : loss_of(fetched, 1),
-        .loss_last = rewarded ? NAN : loss_of(fetched, fetched->step),
-        .loss_validation = validation_loss_of(fetched, fetched->step),
-        .loss_start = validation_loss_of(fetched, 0),
-        .best = rewarded
-                    ? gm_run_best_reward(rewards)
-                    : gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX)};
-}
-
 /* Completes the result's facts from the broker and from `folder`, where the job may have been
    submitted, and writes them to `dir`. */
 static enum gm_status result_facts_write(struct gm_buyer *buyer, const struct gm_fetched *fetched,
@@ -287,7 +170,7 @@ enum gm_status gm_buyer_best_fetch(struct gm_buyer *buyer, const uint8_t id[stat
     if (status == GM_OK)
         status = gm_job_view_get(&buyer->market, id, &view, err);
     if (status == GM_OK) {
-        struct gm_run_facts facts = run_facts_collect(&fetched, rewards);
+        struct gm_run_facts facts = gm_fetched_facts(&fetched, rewards);
         facts.half = rewards == NULL && gm_args_has(&buyer->call->args, "--half");
         status = result_facts_write(buyer, &fetched, &view, &claim, &facts, folder->out,
                                     folder->fresh, NULL, err);
@@ -333,15 +216,14 @@ static enum gm_status result_folder_finish(struct gm_buyer *buyer, const struct 
     struct gm_call *call = buyer->call;
     const char *dir = folder->out;
     rewards_read(call, fetched, dir, view->job, rewards);
-    struct gm_run_facts facts = run_facts_collect(fetched, rewards);
+    struct gm_run_facts facts = gm_fetched_facts(fetched, rewards);
     facts.merge = gm_args_has(&call->args, "--merge");
     facts.half = gm_args_has(&call->args, "--half");
     GM_TRY(result_facts_write(buyer, fetched, view, claim, &facts, rewards_folder(call, dir),
                               folder->fresh, notes, err));
     GM_TRY(gm_buyer_folder_take_over(call, folder, view->job, &fetched->job_hash, err));
     gm_buyer_page_save(buyer, view->job, dir);
-    log_write(fetched, rewards, dir);
-    GM_TRY(loss_plot_space_check(dir, err));
+    GM_TRY(gm_fetched_log_write(fetched, rewards, dir, err));
     GM_TRY(gm_result_folder_publish(folder, &notes->warnings, err));
     gm_call_warn(call, &notes->warnings);
     if (gm_result_files_lack_vision_tower(dir))
@@ -424,9 +306,10 @@ static void held_out_fields_add(json_t *result, const struct gm_fetched *fetched
     char *best = gm_feed_best_is_saved(folder, rewards) ? gm_path_join(folder, "best") : NULL;
     (void)json_object_update_new(
         result,
-        json_pack("{s:I, s:b, s:o}", "step", (json_int_t)update_count_of(fetched, fetched->step),
-                  "stopped_early", view->state == GM_JOB_DONE && view->step < view->step_count,
-                  "best_path", best != NULL ? gm_text_json(best) : json_null()));
+        json_pack("{s:I, s:b, s:o}", "step",
+                  (json_int_t)gm_fetched_update_count(fetched, fetched->step), "stopped_early",
+                  view->state == GM_JOB_DONE && view->step < view->step_count, "best_path",
+                  best != NULL ? gm_text_json(best) : json_null()));
     gm_mem_free(best);
 }
 
@@ -442,7 +325,7 @@ static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetc
     if (suspect)
         gm_buyer_kept_doubt_warn(buyer, view);
     gm_buyer_pending_pay_warn(buyer, view);
-    gm_buyer_bad_loss_warn(buyer, validation_loss_of(fetched, fetched->step));
+    gm_buyer_bad_loss_warn(buyer, gm_fetched_validation_loss(fetched, fetched->step));
     if (worse && asked)
         gm_call_log(buyer->call, GM_LOG_WARN,
                     "%s %u was better, but the broker did not have its weights%s",
@@ -452,11 +335,11 @@ static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetc
                         : "; set train.save_every or train.early_stopping to have them kept");
     char *file = gm_result_weights_path(dir);
     json_t *result = json_pack("{s:I, s:o, s:o, s:I, s:o, s:o, s:o}", "step",
-                               (json_int_t)(fetched->step - lost_rounds_of(fetched)), "params",
-                               gm_json_hex(fetched->params.bytes, GM_HASH_SIZE), "model",
+                               (json_int_t)(fetched->step - gm_fetched_lost_round_count(fetched)),
+                               "params", gm_json_hex(fetched->params.bytes, GM_HASH_SIZE), "model",
                                gm_text_json(file != NULL ? file : dir), "doubtful_steps",
                                (json_int_t)(suspect ? view->doubtful_steps : 0), "loss_validation",
-                               gm_loss_json(validation_loss_of(fetched, fetched->step)),
+                               gm_loss_json(gm_fetched_validation_loss(fetched, fetched->step)),
                                "best_step", best.step != 0 ? json_integer(best.step) : json_null(),
                                "best_loss_validation", gm_loss_json(best.loss));
     gm_mem_free(file);
@@ -465,13 +348,14 @@ static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetc
         json_boolean(worse && !asked &&
                      broker_has_best_weights(&buyer->market, view->job, best.step)));
     (void)json_object_set_new(result, "loss_validation_first",
-                              gm_loss_json(validation_loss_of(fetched, 0)));
+                              gm_loss_json(gm_fetched_validation_loss(fetched, 0)));
     (void)json_object_set_new(result, "update_kept", gm_loss_json((float)update_kept));
-    (void)json_object_set_new(result, "lost_rounds", json_integer(lost_rounds_of(fetched)));
+    (void)json_object_set_new(result, "lost_rounds",
+                              json_integer(gm_fetched_lost_round_count(fetched)));
     (void)json_object_set_new(result, "doubt_kept", json_boolean(suspect && view->doubt_kept));
     (void)json_object_set_new(result, "state", json_string(gm_job_state_name(view->state)));
     held_out_fields_add(result, fetched, view, rewards_folder(buyer->call, dir), rewards);
-    (void)gm_reward_summary_add(result, rewards, update_count_of(fetched, fetched->step));
+    (void)gm_reward_summary_add(result, rewards, gm_fetched_update_count(fetched, fetched->step));
     return gm_job_budget_fields_add(gm_job_rounds_add(gm_job_assurance_add(result, view), view),
                                     view);
 }
@@ -530,6 +414,8 @@ static enum gm_status claimed_fetch(struct gm_buyer *buyer, const uint8_t id[sta
     if (status == GM_OK &&
         (*out = result_make(buyer, &fetched, dir, worse, &rewards, notes.update_kept)) == NULL)
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (status == GM_OK)
+        gm_job_fetch_confirm(market, id, fetched.step);
     if (status == GM_OK && takes_best)
         (void)json_object_set_new(*out, "best_path",
                                   gm_text_json(gm_path_make((char[GM_PATH_MAX]){0}, dir, "best")));

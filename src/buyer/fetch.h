@@ -3,12 +3,8 @@
 #define GM_BUYER_FETCH_H
 
 #include "buyer/buyer.h"
-#include "rollout/reward_history.h"
+#include "buyer/fetched.h"
 #include "train/result/result_folder.h"
-
-/* Converts a broker's step count to weight updates, which the output files count as `train` does.
-   They differ because some steps of a GRPO job only sample. */
-uint32_t gm_buyer_update_count(const struct gm_recipe *recipe, uint32_t steps);
 
 /* Makes the weights after the broker's `step` the subfolder best/ of the open folder. `rewards` is
  * NULL for a job without them. */

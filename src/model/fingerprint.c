@@ -57,21 +57,15 @@ static enum gm_status fingerprint_make(const struct gm_weights *base, struct fin
     return tensors_of_rank_hash(base, 2, out->matrices, err);
 }
 
-enum gm_status gm_fingerprint_write(const struct gm_weights *base, const char *adapter,
-                                    struct gm_error *err)
+enum gm_status gm_fingerprint_format(const struct gm_weights *base,
+                                     char out[static GM_FINGERPRINT_CHARS], struct gm_error *err)
 {
     struct fingerprint print;
-    char text[2 * sizeof print];
     GM_TRY(fingerprint_make(base, &print, err));
-    (void)snprintf(text, sizeof text, "{\"norms_and_biases\": \"%s\", \"matrices\": \"%s\"}\n",
-                   print.norms_and_biases, print.matrices);
-    char *path = gm_path_join(adapter, gm_fingerprint_file);
-    const enum gm_status status =
-        path == NULL
-            ? gm_error_set(err, GM_NO_MEMORY, "not enough memory")
-            : gm_file_write(path, 0644, (struct gm_bytes){(uint8_t *)text, strlen(text)}, err);
-    gm_mem_free(path);
-    return status;
+    (void)snprintf(out, GM_FINGERPRINT_CHARS,
+                   "{\"norms_and_biases\": \"%s\", \"matrices\": \"%s\"}\n", print.norms_and_biases,
+                   print.matrices);
+    return GM_OK;
 }
 
 /* A missing field does not count as different, since earlier releases recorded only the norms and

@@ -6,8 +6,11 @@
 
 extern const char gm_fingerprint_file[];
 
-enum gm_status gm_fingerprint_write(const struct gm_weights *base, const char *adapter,
-                                    struct gm_error *err) GM_MUST_USE;
+/* Returns the fingerprint of a base model as the text of its file. */
+enum { GM_FINGERPRINT_CHARS = 192 };
+enum gm_status gm_fingerprint_format(const struct gm_weights *base,
+                                     char out[static GM_FINGERPRINT_CHARS],
+                                     struct gm_error *err) GM_MUST_USE;
 
 /* Returns GM_INVALID if the folder `adapter` has a fingerprint that does not match the base model
    in `base_folder`. Where the user has chosen that base in place of the adapter's own, the caller

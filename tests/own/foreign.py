@@ -8,7 +8,7 @@ import signal
 import tarfile
 import unittest
 
-from verbs import COMMANDS, SLOW, Verbs, files, must, ready_await, run, said, start, write
+from verbs import COMMANDS, SLOW, Verbs, files, model, must, ready_await, run, said, start, write
 
 MINE = '{"step": 1, "loss": 2.5, "version": 1, "note": "a year of work"}\n'
 HASH = "5" * 64
@@ -103,6 +103,17 @@ class Foreign(Verbs):
             self.assertEqual(files("submitted")[name], files("adapter")[name])
         best, last = (files(f)["adapter_model.safetensors"] for f in ("adapter/best", "adapter"))
         self.assertNotEqual(best, last)
+
+    def test_an_adapter_knows_the_base_of_its_start(self):
+        shutil.copytree("base", "changing")
+        must("submit job.json --workers any --set name=late --set model.base=changing --wait")
+        model("changing", seed=2)
+        self.out_make()
+        must("fetch late --out out")
+        self.assertEqual(run("generate out --prompt fog --tokens 1"), 3)
+        self.assertIn("other weights", said())
+        must("generate out --prompt fog --tokens 1 --base base")
+        self.assertNotIn("other weights", said())
 
     def test_a_resumed_run_keeps_its_options(self):
         long = "train job.json --out out --set train.steps=100000 --set train.optimizer.lr=1e-4"

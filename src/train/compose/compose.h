@@ -8,6 +8,7 @@
 #include "data/repeats.h"
 #include "job/graph.h"
 #include "model/base_manifest.h"
+#include "model/fingerprint.h"
 #include "model/job/job_file.h"
 #include "model/weights.h"
 
@@ -56,6 +57,8 @@ struct gm_composed {
     size_t blob_count;
     struct gm_blob_store *store;  /* not owned */
     struct gm_base_manifest base; /* those of them that follow from a pulled model; may be none */
+    /* This identifies the base of an adapter as it was read, or is empty. */
+    char base_fingerprint[GM_FINGERPRINT_CHARS];
     /* Unless its status is GM_OK, the job is a draft that would be refused for this reason. */
     struct gm_error cannot_stop;
     bool had_twins; /* Without `job`, this was saved from a broker at which it had twins. */

@@ -115,9 +115,9 @@ bool gm_model_card_says(const char *folder, enum gm_card_kind kind)
 static enum gm_status card_finish(struct card *card, const char *folder, struct gm_error *err)
 {
     char seal[SEAL_CHARS], *path = gm_path_join(folder, readme), *there = readme_read(folder);
-    const size_t seal_size = hash_footer_make(seal, card->text.data, card->text.size_bytes);
     enum gm_status status = GM_OK;
-    gm_buf_append(&card->text, seal, seal_size);
+    gm_buf_append(&card->text, seal,
+                  hash_footer_make(seal, card->text.data, card->text.size_bytes));
     if (path == NULL || card->text.status != GM_OK)
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory for a model card");
     else if (!gm_path_exists(path) || hash_footer_strip(there))

@@ -370,16 +370,33 @@ static const char *trained_base_find(const char *folder, const json_t *origin,
     return here ? out : NULL;
 }
 
-/* Adds the files that are not part of the job, but come from the base if it is on this machine. */
-static enum gm_status base_files_add(const char *folder, const char *base, const struct gm_job *job,
-                                     struct gm_warnings *warnings, struct gm_error *err)
+/* The fingerprint from the job's start goes first, since the base may have changed by now. */
+static enum gm_status fingerprint_write(const char *folder, const json_t *origin,
+                                        const struct gm_pretrained *model, struct gm_error *err)
 {
+    char path[GM_PATH_MAX], now[GM_FINGERPRINT_CHARS];
+    const char *text = json_string_value(json_object_get(origin, "base_fingerprint"));
+    if (text == NULL && model->weights == NULL)
+        return GM_OK;
+    if (text == NULL)
+        GM_TRY(gm_fingerprint_format(model->weights, now, err));
+    text = text != NULL ? text : now;
+    return gm_file_write(gm_path_make(path, folder, gm_fingerprint_file), 0644,
+                         (struct gm_bytes){(const uint8_t *)text, strlen(text)}, err);
+}
+
+/* Adds the files that are not part of the job, but come from the base if it is on this machine. */
+static enum gm_status base_files_add(const char *folder, const char *base,
+                                     const struct gm_run_facts *run, struct gm_warnings *warnings,
+                                     struct gm_error *err)
+{
+    const struct gm_job *job = run->job;
     struct gm_pretrained model = {0};
     enum gm_status status = GM_OK;
     if (gm_pretrained_has(folder, gm_adapter_config_file)) {
         GM_TRY(adapter_folder_finalize(folder, err));
-        if (gm_pretrained_open(folder, base, &model, NULL) == GM_OK)
-            status = gm_fingerprint_write(model.weights, folder, err);
+        (void)!gm_pretrained_open(folder, base, &model, NULL);
+        status = fingerprint_write(folder, run->origin, &model, err);
     }
     if (status == GM_OK && (job == NULL || job->base != NULL))
         status = gm_sentencepiece_copy(folder, job != NULL ? job->from : NULL,
@@ -412,7 +429,7 @@ enum gm_status gm_result_finish(const char *folder, const struct gm_run_facts *r
     GM_TRY(
         base_rename(folder, json_string_value(json_object_get(run->origin, "base_folder")), err));
     const char *base = trained_base_find(folder, run->origin, pinned);
-    GM_TRY(base_files_add(folder, base, run->job, &notes->warnings, err));
+    GM_TRY(base_files_add(folder, base, run, &notes->warnings, err));
     if (heard && run->half && !run->merge)
         GM_TRY(rounding_measure(folder, base, run->job, notes, err));
     GM_TRY(run->merge ? adapter_merge(folder, base, run->half, notes, err)

@@ -41,6 +41,9 @@ json_t *gm_origin_make_or_warn(struct gm_call *call, const struct gm_composed *c
     if (gm_origin_record_make(composed->job, NULL, &origin, &why) == GM_OK &&
         size_check(origin, &why) == GM_OK) {
         (void)json_object_set_new(origin, "samples", gm_result_samples_describe(composed));
+        if (composed->base_fingerprint[0] != '\0')
+            (void)json_object_set_new(origin, "base_fingerprint",
+                                      json_string(composed->base_fingerprint));
         return origin;
     }
     gm_call_log(call, GM_LOG_WARN, "the result's provenance will lack its job: %s", why.text);

@@ -178,7 +178,7 @@ def test_a_signal_stops_a_conversion_and_leaves_nothing(base, number):
     environment = os.environ | {"PATH": os.path.abspath("bin")}
     with subprocess.Popen(words, env=environment, start_new_session=True) as init:
         try:
-            while init.poll() is None and not list(pathlib.Path().glob(".t.*/whole/t.jsonl")):
+            while init.poll() is None and not list(pathlib.Path().glob(".gradmill-scratch-*/whole/t.jsonl")):
                 time.sleep(0.01)
             (os.killpg if number == signal.SIGINT else os.kill)(init.pid, number)
             assert init.wait(60) == 9

@@ -1,0 +1,128 @@
+#include "buyer/fetched.h"
+
+#include <math.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "call/version.h"
+#include "job/best.h"
+#include "job/diloco.h"
+#include "train/compose/compose_prompts.h"
+#include "train/run/loss_log.h"
+
+uint32_t gm_buyer_update_count(const struct gm_recipe *recipe, uint32_t steps)
+{
+    if (!recipe->fed || steps == 0)
+        return steps;
+    const struct gm_rollout_schedule schedule = gm_recipe_schedule(recipe);
+    return gm_rollout_batch_at(&schedule, steps - 1).updates;
+}
+
+uint32_t gm_fetched_update_count(const struct gm_fetched *fetched, uint32_t steps)
+{
+    return gm_buyer_update_count(&fetched->recipe, steps);
+}
+
+uint32_t gm_fetched_lost_round_count(const struct gm_fetched *fetched)
+{
+    const struct gm_buf *curve = &fetched->curve;
+    const size_t end = gm_u64_min(fetched->step, curve->size_bytes / GM_POINT_BYTES);
+    uint32_t count = 0;
+    for (size_t i = 0; fetched->recipe.site_count > 0 && i < end; i++)
+        count += gm_load_u32(curve->data + i * GM_POINT_BYTES) == GM_LOSS_LOST_ROUND;
+    return count;
+}
+
+/* The training loss of the step that led to the weights of `step`. */
+static float loss_of(const struct gm_fetched *fetched, uint32_t step)
+{
+    return step > 0 ? gm_job_point_loss(gm_buf_view(&fetched->curve), step - 1) : NAN;
+}
+
+float gm_fetched_validation_loss(const struct gm_fetched *fetched, uint32_t step)
+{
+    return gm_best_loss(gm_buf_view(&fetched->curve), step);
+}
+
+/* Returns the learning rate of a step, or under DiLoCo that of the round's last inner step. */
+static float learning_rate_of(const struct gm_fetched *fetched, uint32_t step)
+{
+    const struct gm_recipe *recipe = &fetched->recipe;
+    return gm_graph_learning_rate(
+        fetched->update,
+        gm_diloco_is_outer(recipe) ? gm_diloco_steps_after(&recipe->diloco, step + 1) - 1 : step);
+}
+
+/* Detects that loss.svg was not written because the disk is full, since the log writer reports no
+   failures. A log that fills the disk makes the next file fail too, but a failed plot frees its
+   space again. The plot is smaller than the log plus FRAME_BYTES. */
+static enum gm_status loss_plot_space_check(const char *dir, struct gm_error *err)
+{
+    enum { FRAME_BYTES = 8192 };
+    char drawing[GM_PATH_MAX] = "", log[GM_PATH_MAX] = "";
+    struct gm_disk disk;
+    gm_text_append(drawing, sizeof drawing, "%s/loss.svg", dir);
+    gm_text_append(log, sizeof log, "%s/log.jsonl", dir);
+    if (gm_path_exists(drawing) || gm_path_disk_space(dir, &disk, NULL) != GM_OK ||
+        disk.size_bytes == 0 || disk.available_bytes >= gm_path_size_bytes(log) + FRAME_BYTES)
+        return GM_OK;
+    return gm_error_because(err, GM_REASON_DISK_FULL,
+                            gm_error_set(err, GM_NO_SPACE, "%s: the disk has no room", drawing));
+}
+
+enum gm_status gm_fetched_log_write(const struct gm_fetched *fetched,
+                                    const struct gm_reward_history *rewards, const char *dir,
+                                    struct gm_error *err)
+{
+    struct gm_loss_log log;
+    gm_loss_log_open(&log, dir, 0);
+    log.rounds = gm_diloco_is_outer(&fetched->recipe);
+    log.rewards = rewards;
+    gm_loss_log_validation_reward(&log, 0);
+    for (uint32_t step = 0; step < fetched->curve.size_bytes / GM_POINT_BYTES; step++) {
+        const uint32_t updates = gm_fetched_update_count(fetched, step + 1);
+        if (updates == gm_fetched_update_count(fetched, step))
+            continue;
+        const struct gm_step_metrics figures = {.loss = loss_of(fetched, step + 1),
+                                                .learning_rate =
+                                                    learning_rate_of(fetched, updates - 1),
+                                                .grad_norm = NAN,
+                                                .tokens_per_s = NAN,
+                                                .reward_std = NAN};
+        gm_loss_log_evaluation(&log, step, gm_fetched_validation_loss(fetched, step), NULL);
+        gm_loss_log_step(&log, updates, figures);
+        gm_loss_log_validation_reward(&log, updates);
+    }
+    gm_loss_log_close(&log, dir, fetched->recipe.name);
+    return loss_plot_space_check(dir, err);
+}
+
+/* Collects the facts for the result's files. A GRPO job's losses are left out, since they say
+   nothing about the model's quality. */
+struct gm_run_facts gm_fetched_facts(const struct gm_fetched *fetched,
+                                     const struct gm_reward_history *rewards)
+{
+    const bool rewarded = fetched->recipe.fed;
+    return (struct gm_run_facts){
+        .name = fetched->recipe.name,
+        .profile = fetched->recipe.profile,
+        .release = gm_release,
+        .job_hash = fetched->job_hash,
+        .params = fetched->params,
+        .step =
+            gm_fetched_update_count(fetched, fetched->step) - gm_fetched_lost_round_count(fetched),
+        .lost_rounds = gm_fetched_lost_round_count(fetched),
+        .step_count = gm_fetched_update_count(fetched, fetched->recipe.step_count),
+        .rewarded = rewarded,
+        .rewards = rewards,
+        .diloco = fetched->recipe.diloco,
+        .federated = fetched->recipe.site_count > 0 ? &fetched->recipe : NULL,
+        .loss_first = rewarded ? NAN : loss_of(fetched, 1),
+        .loss_last = rewarded ? NAN : loss_of(fetched, fetched->step),
+        .loss_validation = gm_fetched_validation_loss(fetched, fetched->step),
+        .loss_start = gm_fetched_validation_loss(fetched, 0),
+        .best = rewarded
+                    ? gm_run_best_reward(rewards)
+                    : gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX)};
+}
