@@ -206,7 +206,7 @@ void gm_broker_payout_describe(const struct gm_broker *broker,
     }
     if (is_on_trial(worker))
         gm_text_append(text, size_bytes,
-                       "; the address can be replaced until its first settlement, not before %s",
+                       "; the address can be replaced until it is first paid, which waits until %s",
                        gm_text_from_time(time, trial_end_unix_ms(broker, worker) / 1000));
 }
 
