@@ -115,8 +115,9 @@ def train(
     if settings.get("ssh") is not None and not settings["ssh"]:
         raise error("USAGE", "ssh: name at least one host")
     stopped = _stopped_run_read(folder) if resume else {}
+    kept = {} if settings.get("forget_options") else stopped.get("options", {})
     given = {name: value for name, value in settings.items() if value is not None}
-    settings = {**settings, **stopped.get("options", {}), **given}
+    settings = {**settings, **kept, **given}
     if stopped:  # Its options are merged here, where `half=False` can override one.
         settings["forget_options"] = True
     of_keywords = job is None

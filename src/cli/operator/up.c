@@ -421,7 +421,8 @@ const struct gm_verb gm_verb_up = {
              .details =
                  "Runs a closed broker with its trusted worker and status page until Ctrl-C, and "
                  "makes you its operator. The next run, from any directory, keeps the keys, jobs, "
-                 "members and options. To drop an option, remove it from up.json in --dir.",
+                 "members and options. To drop an option, remove it from up.json in --dir; terms "
+                 "and storage options stay until you give their defaults.",
              .options = up_options},
     .run = up_command_run,
 };

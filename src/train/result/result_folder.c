@@ -102,7 +102,8 @@ struct earlier {
 
 static struct earlier earlier_read(const struct gm_result_folder *folder)
 {
-    struct earlier earlier = {folder, .is_unrecorded = has_unrecorded_result(folder->out)};
+    struct earlier earlier = {folder, .is_unrecorded = folder->has_torn_result ||
+                                                       has_unrecorded_result(folder->out)};
     if (gm_provenance_read(folder->out, &earlier.record, NULL) != GM_OK)
         earlier.record = (struct gm_provenance){.root = NULL};
     return earlier;
@@ -207,7 +208,7 @@ enum gm_status gm_result_folder_clear(struct gm_result_folder *folder, struct gm
     const bool exists = earlier.record.root != NULL || earlier.is_unrecorded;
     const enum gm_status status = exists ? earlier_remove(&earlier, kept, err) : GM_OK;
     gm_provenance_fini(&earlier.record);
-    folder->replaces = folder->knows_weights = false;
+    folder->replaces = folder->has_torn_result = folder->knows_weights = false;
     return status;
 }
 

@@ -17,6 +17,9 @@ struct gm_result_folder {
     char staging[GM_PATH_MAX]; /* for work of any kind; what is not a download goes at the end */
     char fresh[GM_PATH_MAX];   /* where in `staging` the model is written */
     bool replaces;             /* The caller sets this to let an earlier result be replaced. */
+    /* The caller has found that an earlier release, which had no staging folder, was killed while
+     * it wrote a result here. */
+    bool has_torn_result;
 
     struct gm_file *lock;
     bool is_open, has_made_out;

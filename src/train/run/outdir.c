@@ -16,17 +16,17 @@
 static const struct gm_own blob_files[] = {
     {.name = GM_OWN_HASH "*"}, {.name = ".new-??????"}, {.name = NULL}};
 
-/* The checkpoint goes first, since the run counts as stopped while it is there. The Python package
-   sets an earlier run's job file aside here. */
+/* The checkpoint goes first, since the run counts as stopped while it is there. */
 static const struct gm_own state_files[] = {
     {"checkpoint.cbor", .beside = "run.json"},
     {"checkpoint.cbor", .beside = "blobs"},
     {"states.json", .begins = "{*\"states\":*"},
     {"run.json", .begins = "{\"job_file\":*"},
     {"blobs", .inside = blob_files},
-    {.name = "gradmill-old-*"},
     {.name = NULL},
 };
+/* The Python package sets the job file of a run that it replaces aside, until the new one ends. */
+static const struct gm_own set_aside_files[] = {{.name = "gradmill-old-*"}, {.name = NULL}};
 static const struct gm_own run_files[] = {{"state", .inside = state_files}, {.name = NULL}};
 
 static enum gm_status paths_make(struct gm_outdir *dir, const char *path, struct gm_error *err)
@@ -58,8 +58,8 @@ static enum gm_status export_check(const char *path, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status result_check(const struct gm_outdir *dir, enum gm_outdir_mode mode,
-                                   struct gm_error *err)
+enum gm_status gm_outdir_result_check(const struct gm_outdir *dir, enum gm_outdir_mode mode,
+                                      struct gm_error *err)
 {
     const char *there = gm_path_exists(dir->model) ? dir->model : dir->adapter;
     const bool ours = gm_result_is_in(dir->path);
@@ -114,8 +114,8 @@ static enum gm_status open_checked(struct gm_outdir *dir, const char *path,
     GM_TRY(paths_make(dir, path, err));
     GM_TRY(folder_open(&dir->folder, path, err));
     dir->folder.replaces = mode == GM_OUTDIR_OVERWRITE;
-    if (mode != GM_OUTDIR_CONTINUE || !gm_pretrained_has(path, gm_provenance_file))
-        GM_TRY(result_check(dir, mode == GM_OUTDIR_CONTINUE ? GM_OUTDIR_RESUME : mode, err));
+    if (mode != GM_OUTDIR_CONTINUE)
+        GM_TRY(gm_outdir_result_check(dir, mode, err));
     GM_TRY(gm_own_check(path, gm_result_log_files, NULL, err));
     GM_TRY(gm_own_check(path, run_files, NULL, err));
     if (gm_path_exists(dir->checkpoint) && mode == GM_OUTDIR_NEW)
@@ -163,8 +163,10 @@ enum gm_status gm_outdir_close(struct gm_outdir *dir, enum gm_status status, str
 
 void gm_outdir_clean(const struct gm_outdir *dir)
 {
-    if (dir->state != NULL)
-        gm_own_remove(dir->state, state_files);
+    if (dir->state == NULL)
+        return;
+    gm_own_remove(dir->state, state_files);
+    gm_own_remove(dir->state, set_aside_files);
 }
 
 /* A path need not be UTF-8, so its exact bytes are given too. */

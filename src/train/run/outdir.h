@@ -30,6 +30,9 @@ enum gm_outdir_mode {
    nothing is held. */
 enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, enum gm_outdir_mode mode,
                               struct gm_error *err) GM_MUST_USE;
+/* GM_EXISTS: the folder has a model that `mode` has no use for. */
+enum gm_status gm_outdir_result_check(const struct gm_outdir *dir, enum gm_outdir_mode mode,
+                                      struct gm_error *err) GM_MUST_USE;
 /* Opens the folder for another verb that writes a model. GM_EXISTS: it has a stopped run, or
  * gradmill.export wrote it. gm_result_folder_close follows in any case. */
 enum gm_status gm_outdir_claim(struct gm_result_folder *folder, const char *path,

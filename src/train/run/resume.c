@@ -239,6 +239,19 @@ enum gm_status gm_resume_begin(struct gm_call *call, const struct gm_outdir *dir
     return GM_OK;
 }
 
+enum gm_status gm_resume_torn_result_find(struct gm_outdir *dir, const struct gm_composed *composed,
+                                          struct gm_error *err)
+{
+    const struct gm_hash *job = &composed->recipe_name;
+    const uint32_t last = composed->recipe.step_count;
+    if (!composed->job->source.rules.allows_all ||
+        !gm_local_state_is_behind(dir->checkpoint, job, last) ||
+        gm_local_state_is_behind(dir->checkpoint, job, last - 1))
+        return gm_outdir_result_check(dir, GM_OUTDIR_RESUME, err);
+    dir->folder.replaces = dir->folder.has_torn_result = true;
+    return GM_OK;
+}
+
 bool gm_train_ssh_pool_find(const char *out, char pool[static GM_PATH_MAX])
 {
     char room[GM_PATH_MAX];

@@ -34,6 +34,10 @@ struct gm_job_source gm_resume_job_source_adjust(const struct gm_args *args,
 /* Gives a resumed run the --merge, --half and --keep-checkpoints of the stopped one. */
 void gm_resume_options_adopt(const struct gm_args *args, const struct gm_outdir *dir,
                              struct gm_saver *saver);
+/* For a run that goes on without --resume. Returns GM_EXISTS if the folder has a model, unless an
+ * earlier release saved the last step's state and so had begun to write that model. */
+enum gm_status gm_resume_torn_result_find(struct gm_outdir *dir, const struct gm_composed *composed,
+                                          struct gm_error *err) GM_MUST_USE;
 /* For --overwrite: removes what an earlier run has left in the folder. */
 enum gm_status gm_resume_clear(struct gm_call *call, const struct gm_outdir *dir,
                                const struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;

@@ -358,6 +358,8 @@ static enum gm_status train_prepare(struct gm_training *train, struct gm_error *
     train->saver.merge &= train->composed.model->base != NULL; /* The job may have changed. */
     if (train->replay == NULL)
         train->saver.origin = gm_origin_make_or_warn(train->call, &train->composed);
+    if (train->continues)
+        GM_TRY(gm_resume_torn_result_find(&train->dir, &train->composed, err));
     GM_TRY(gm_saver_begin(&train->saver, err));
     return gm_local_spread(train->local, &train->devices.placement, gm_clock_monotonic_ns, err);
 }
@@ -395,7 +397,8 @@ static enum gm_status train_prepare_and_run(struct gm_training *train, struct gm
     /* The old result is cleared this late, so that a job which cannot start leaves it alone. */
     if (train->replaces)
         GM_TRY(gm_resume_clear(train->call, &train->dir, &train->saver, err));
-    GM_TRY(gm_result_folder_clear(&train->dir.folder, NULL, err)); /* a result without weights */
+    GM_TRY(gm_result_folder_clear(&train->dir.folder, NULL,
+                                  err)); /* a torn result, or one without weights */
     GM_TRY(gm_resume_begin(train->call, &train->dir, &train->saver, err));
     if (gm_training_has_rollouts(train))
         GM_TRY(

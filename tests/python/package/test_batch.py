@@ -1,5 +1,6 @@
 """Training and sweeps under a scheduler's time limit."""
 
+import json
 import pathlib
 import signal
 
@@ -51,6 +52,12 @@ def test_a_merged_result_that_was_left_unfinished_is_written_again(job):
             gradmill.train(**job, merge=True, out="out", for_="1ms")
     for name in ("model.safetensors", "adapter_model.safetensors"):
         pathlib.Path("out", name).write_bytes(b"cut")
+    with pytest.raises(gradmill.Error, match="beside a stopped run"):
+        gradmill.train(**job, merge=True, out="out", for_="1h")
+    # Only earlier releases wrote a result in place, and their records have no "allow".
+    record = json.loads(pathlib.Path("out/state/run.json").read_text())
+    del record["job"]["allow"]
+    pathlib.Path("out/state/run.json").write_text(json.dumps(record))
     run = gradmill.train(**job, merge=True, out="out", for_="1h")
     assert (run.out / "model.safetensors").read_bytes() == (
         whole.out / "model.safetensors"

@@ -158,7 +158,7 @@ def test_another_folder_of_that_name_is_left_alone(grpo):
     record = pathlib.Path("out.private/rollouts.jsonl").read_bytes()
     os.rename("out", "kept")
     for option in ("overwrite", "resume"):
-        with pytest.raises(gradmill.Error, match="a result which was moved or removed"):
+        with pytest.raises(gradmill.Error, match="a result that was moved or removed"):
             gradmill.train(**grpo | {"data": "out.private/data.jsonl", option: True}, out="out")
     assert pathlib.Path("out.private/rollouts.jsonl").read_bytes() == record
 

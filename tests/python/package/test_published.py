@@ -42,7 +42,7 @@ def test_splits_are_converted_once_for_each_revision(base, published):
     assert origin["source"] == os.path.abspath("set") and len(origin["revision"]) == 64
     assert gradmill.init(base, "set", out="b.json")["job"] == result["job"]
     assert source.stat().st_mtime_ns == written
-    pq.write_table(table(9, 12), "set/data/train-00001-of-00002.parquet")
+    pq.write_table(table(9, 100), "set/data/train-00001-of-00002.parquet")
     assert counts(gradmill.init(base, "set", out="c.json")) == [21, 5]
     assert counts(gradmill.init(base, "set/*/*.parquet", out="d.json")) == [21, 5]
     assert gradmill.train("a.json", steps=1, out="run").params

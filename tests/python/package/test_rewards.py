@@ -233,7 +233,8 @@ def test_a_fed_run_forgets_an_abandoned_best_step_and_warns_once(market, broker,
         step = trainer_state.global_step
         if step == 1:
             pathlib.Path("fed/best").mkdir()
-            pathlib.Path("fed/best/checkpoint.json").write_text('{"step":8,"reward_validation":9}')
+            note = '{"gradmill_job":"00","step":8,"reward_validation":9}'
+            pathlib.Path("fed/best/checkpoint.json").write_text(note)
         if step == 3:
             assert not pathlib.Path("fed/best").exists()
         return [None if step == 2 else -step] * len(answer)
