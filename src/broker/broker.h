@@ -86,6 +86,8 @@ struct gm_broker_config {
     uint64_t notice_ms;   /* from the announcement of other terms until they hold */
     const char *currency; /* what people call a credit; not owned */
     const char *credits_help; /* how buyers get credits; NULL: not said; not owned */
+    /* The operator's texts, as in GM_MESSAGE_TERMS; not owned. */
+    struct gm_bytes message, contact, version, version_url;
     /* So many of them must sign other terms than those that hold; not owned. */
     uint32_t operators_needed;
     const struct gm_key_public *operators;

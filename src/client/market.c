@@ -308,6 +308,7 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
     text_copy(out->text, sizeof out->text, info->text);
     text_copy(out->setback, sizeof out->setback, info->setback);
     text_copy(out->shortfall, sizeof out->shortfall, info->shortfall);
+    text_copy(out->owner, sizeof out->owner, info->owner);
     text_copy(out->profile, sizeof out->profile, info->profile);
     gm_reply_fini(&reply);
     if (out->given_nano != 0)

@@ -24,7 +24,8 @@ struct gm_market {
     bool
         attends; /* the caller stays for the job's result, so even its booking outlasts an outage */
     bool queues; /* a submit waits while the broker or the key has too many running jobs */
-    bool is_private; /* the broker serves one command, and its workers are the user's hosts */
+    bool is_private;       /* the broker serves one command, and its workers are the user's hosts */
+    uint64_t redeem_roles; /* the `roles` of GM_MESSAGE_REDEEM */
     struct gm_client *client;
     struct gm_s3_direct *bypass;
     struct gm_transfer transfer;
@@ -153,6 +154,7 @@ struct gm_job_view {
     char text[GM_WIRE_TEXT_MAX + 1], setback[GM_WIRE_TEXT_MAX + 1];
     char shortfall[GM_WIRE_TEXT_MAX + 1];
     char profile[32];
+    char owner[GM_MEMBER_NAME_SIZE]; /* as in GM_MESSAGE_JOB_INFO */
     uint64_t kept_unix_ms; /* until then an ended job is there; 0: not known, or for good */
     uint64_t given_nano, left_nano;   /* of its budget */
     uint64_t cost_nano;               /* so far */

@@ -47,6 +47,26 @@ const char *gm_market_no_price_text(const struct gm_market_terms *terms)
                              : "nothing: this broker has no price";
 }
 
+/* Takes the first number off a version. Once its numbers have ended, all further ones are 0. */
+static uint64_t version_number_take(const char **version)
+{
+    uint64_t number = 0;
+    for (; **version >= '0' && **version <= '9'; ++*version)
+        number = 10 * number + (uint64_t)(**version - '0');
+    *version = **version == '.' ? *version + 1 : "";
+    return number;
+}
+
+bool gm_market_recommends_upgrade(const struct gm_market_terms *terms, const char *own)
+{
+    for (const char *theirs = terms->version; theirs[0] != '\0';) {
+        const uint64_t wanted = version_number_take(&theirs), had = version_number_take(&own);
+        if (wanted != had)
+            return wanted > had;
+    }
+    return false;
+}
+
 enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_terms *out,
                                    struct gm_error *err)
 {
@@ -65,6 +85,10 @@ enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_te
                     !(out->has_held && gm_terms_equal(&out->next.terms, &out->held.terms));
     credits_help_write(market, said->help, out->help);
     currency_name_set(market, said->currency);
+    gm_plain_copy(out->message, sizeof out->message, said->message);
+    gm_plain_copy(out->contact, sizeof out->contact, said->contact);
+    gm_plain_copy(out->version, sizeof out->version, said->version);
+    gm_plain_copy(out->version_url, sizeof out->version_url, said->version_url);
     gm_reply_fini(&reply);
     return GM_OK;
 }

@@ -22,9 +22,16 @@ struct gm_market_terms {
     struct gm_terms_token held, next;
     bool is_private; /* The broker serves only this command, on the user's own hosts. */
     bool is_open;    /* Any key may work there. */
+    /* The operator's texts for providers are sanitized for display, and may be empty. */
+    char message[GM_NOTICE_BYTES_MAX + 1], contact[GM_NOTICE_BYTES_MAX + 1];
+    /* The operator recommends this version. Its URL is only ever shown. */
+    char version[GM_NOTICE_VERSION_BYTES_MAX + 1], version_url[GM_NOTICE_BYTES_MAX + 1];
 };
 /* Returns the text that a quote shows as the cost when the broker charges nothing. */
 const char *gm_market_no_price_text(const struct gm_market_terms *terms);
+/* Returns whether the broker recommends a later version than `own`, such as "0.10.0" for "0.9.2".
+   Only the leading numbers count. */
+bool gm_market_recommends_upgrade(const struct gm_market_terms *terms, const char *own);
 /* Fetches the broker's terms. */
 enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_terms *out,
                                    struct gm_error *err) GM_MUST_USE;

@@ -8,6 +8,10 @@
 enum { GM_REDO_PPM = 200000 }; /* This is the default of `--redo`. */
 #define GM_CREDIT_NANO UINT64_C(1000000000)
 enum { GM_CREDITS_HELP_MAX = 256 };
+/* These limit the operator's message, its contact and a URL, and the name of a version. */
+enum { GM_NOTICE_BYTES_MAX = 256, GM_NOTICE_VERSION_BYTES_MAX = 31 };
+/* The notes of transfers between partitions have these words, which are stored and read back. */
+#define GM_NOTE_PARTITION "the broker at desk "
 struct gm_msg_terms_ask {
     char unused;
 };
@@ -21,6 +25,9 @@ struct gm_msg_terms {
     /* These are the signed terms in force, and those announced to follow. Either may be empty. */
     struct gm_bytes token, next;
     uint64_t open; /* 1: Any key may work here, and so read the data of jobs. */
+    /* The operator's texts for providers may be empty. The last two name the version that it
+       recommends, and where people find that. */
+    struct gm_bytes message, contact, version, version_url;
 };
 struct gm_msg_supply_ask {
     uint64_t profile;      /* This is the enum gm_profile of the job's gradient tasks. */
@@ -74,6 +81,7 @@ struct gm_msg_credit {
     uint64_t nano;
     uint64_t out;         /* The credits are paid out (1) or deposited (0). */
     struct gm_bytes note; /* text */
+    uint64_t earnings;    /* 1: A debit is refused unless unpaid earnings cover it. */
 };
 struct gm_msg_budget {
     uint8_t request[GM_ID_BYTES]; /* This id makes the request idempotent. */
@@ -107,6 +115,13 @@ struct gm_msg_account {
     struct gm_bytes text; /* This text says why some pay was withheld, and is empty if none was. */
     struct gm_bytes postings; /* The postings are signed tokens, concatenated. */
     uint64_t next; /* This is the number of the first posting that did not fit, or 0 if all did. */
+};
+/* Asks for the balances of all keys that have any. */
+struct gm_msg_balances_ask {
+    /* The listing starts here: all zeros, or `next` of the previous listing. */
+    uint8_t first[GM_KEY_BYTES];
+    /* If this text is not empty, only the key with this name or these first digits is listed. */
+    struct gm_bytes who;
 };
 struct gm_msg_proposed_ask {
     char unused;

@@ -211,6 +211,7 @@ static const struct gm_field job_info_fields[] = {ID(job_info, job),
                                                   U64(job_info, twins),
                                                   U64(job_info, vouched_steps),
                                                   U64(job_info, withheld_steps),
+                                                  TEXT(job_info, owner),
                                                   END};
 static const struct gm_field job_list_fields[] = {TEXT(job_list, match), U64(job_list, running),
                                                   U64(job_list, own), END};
@@ -281,6 +282,7 @@ static const struct gm_field worker_info_fields[] = {
     U64(worker_info, seen_unix_ms),
     U64(worker_info, dropped),
     BYTES(worker_info, machines, GM_LISTING_BYTES_MAX),
+    TEXT(worker_info, name),
     END};
 static const struct gm_field terms_ask_fields[] = {END};
 static const struct gm_field terms_fields[] = {U64(terms, price),
@@ -291,6 +293,10 @@ static const struct gm_field terms_fields[] = {U64(terms, price),
                                                BYTES(terms, token, TOKEN_MAX),
                                                BYTES(terms, next, TOKEN_MAX),
                                                UP_TO(terms, open, 1),
+                                               TEXT(terms, message),
+                                               TEXT(terms, contact),
+                                               TEXT(terms, version),
+                                               TEXT(terms, version_url),
                                                END};
 static const struct gm_field supply_ask_fields[] = {
     U64(supply_ask, profile),    U64(supply_ask, memory_bytes),
@@ -309,9 +315,15 @@ static const struct gm_field supply_fields[] = {
     U64(supply, small_disk_count),
     BYTES(supply, group_devices, GM_SUPPLY_ROWS),
     END};
-static const struct gm_field credit_fields[] = {ID(credit, request), KEY(credit, key),
-                                                U64(credit, nano),   UP_TO(credit, out, 1),
-                                                TEXT(credit, note),  END};
+static const struct gm_field credit_fields[] = {ID(credit, request),
+                                                KEY(credit, key),
+                                                U64(credit, nano),
+                                                UP_TO(credit, out, 1),
+                                                TEXT(credit, note),
+                                                UP_TO(credit, earnings, 1),
+                                                END};
+static const struct gm_field balances_ask_fields[] = {KEY(balances_ask, first),
+                                                      TEXT(balances_ask, who), END};
 static const struct gm_field budget_fields[] = {ID(budget, request),
                                                 ID(budget, job),
                                                 U64(budget, nano),
@@ -422,7 +434,8 @@ static const struct gm_field result_ask_fields[] = {ID(result_ask, job), U64(res
                                                     U64(result_ask, shard), END};
 static const struct gm_field result_fields[] = {BYTES(result, attestation, TOKEN_MAX), END};
 
-static const struct gm_field redeem_fields[] = {ID(redeem, code), TEXT(redeem, name), END};
+static const struct gm_field redeem_fields[] = {ID(redeem, code), TEXT(redeem, name),
+                                                UP_TO(redeem, roles, GM_ROLES_ALL), END};
 static const struct gm_field redeemed_fields[] = {TEXT(redeemed, name), TEXT(redeemed, groups),
                                                   UP_TO(redeemed, roles, GM_ROLES_ALL),
                                                   UP_TO(redeemed, vouched, 1), END};

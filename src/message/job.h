@@ -128,6 +128,8 @@ struct gm_msg_job_info {
     uint64_t vouched_steps; /* This many steps rest on a vouched key alone. */
     /* This many of the last stored steps are not delivered, since they wait for a second key. */
     uint64_t withheld_steps;
+    /* The operator is told the name of the job's owner, or else the first digits of its key. */
+    struct gm_bytes owner;
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Returns whether the text is the job's name or a prefix of its id in hex. An empty text never
@@ -206,6 +208,7 @@ struct gm_msg_worker_info {
     uint64_t dropped; /* leases that ended without a result */
     /* This JSON has the fields "activity", "activity_why" and "machines" of /v1/workers. */
     struct gm_bytes machines;
+    struct gm_bytes name; /* This is the member's name, and may be empty. */
 };
 
 struct gm_msg_curve_ask {

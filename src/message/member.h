@@ -25,6 +25,7 @@ static inline const char *gm_roles_name(uint64_t roles)
 struct gm_msg_redeem {
     uint8_t code[GM_INVITATION_CODE_BYTES];
     struct gm_bytes name; /* text; may be empty */
+    uint64_t roles; /* If not 0, the invitation is not used unless the key gets one of these. */
 };
 struct gm_msg_redeemed {
     struct gm_bytes name, groups; /* texts */

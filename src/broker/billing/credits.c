@@ -38,7 +38,11 @@ enum gm_status gm_broker_terms_ask(struct gm_broker *broker)
                                         .fee_ppm = broker->config.fee_ppm,
                                         .currency = {(const uint8_t *)currency, strlen(currency)},
                                         .partition = gm_broker_partition_with_room(broker),
-                                        .open = !broker->roster.closed};
+                                        .open = !broker->roster.closed,
+                                        .message = broker->config.message,
+                                        .contact = broker->config.contact,
+                                        .version = broker->config.version,
+                                        .version_url = broker->config.version_url};
     if (broker->config.credits_help != NULL)
         reply.terms.help = gm_message_text(broker->config.credits_help);
     GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&broker->ledger.book.terms),

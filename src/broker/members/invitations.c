@@ -164,6 +164,12 @@ enum gm_status gm_broker_invitation_redeem(struct gm_broker *broker,
     else if (flaw != NULL && before == NULL)
         (void)gm_error_set(err, GM_REFUSED, "the invitation %s: ask the operator for a new one",
                            flaw);
+    else if (flaw == NULL && redeem->roles != 0 && broker->roster.closed &&
+             ((found->roles | (before != NULL ? before->roles : 0)) & redeem->roles) == 0)
+        (void)gm_error_set(err, GM_REFUSED,
+                           "the invitation is for a %s, and was not used: ask the operator for one "
+                           "with --role %s",
+                           gm_roles_name(found->roles), gm_roles_name(redeem->roles));
     if (flaw != NULL || err->status != GM_OK)
         return GM_OK;
     struct gm_broker_member member = {.key = *key};

@@ -91,6 +91,7 @@ static const struct rule rules[] = {
 
     [GM_MESSAGE_WORKER_ASK] = {.who = OPERATOR, .what = "list the workers"},
     [GM_MESSAGE_CREDIT] = {.who = OPERATOR, .what = "credit or debit an account"},
+    [GM_MESSAGE_BALANCES_ASK] = {.who = OPERATOR, .what = "list the accounts"},
     [GM_MESSAGE_SETTLE] = {.who = OPERATOR, .what = "settle"},
     [GM_MESSAGE_MEMBER_SET] = {.who = OPERATOR, .what = "change members"},
     [GM_MESSAGE_MEMBERS_ASK] = {.who = OPERATOR, .what = "list the members"},

@@ -136,6 +136,42 @@ static enum gm_status contracts_read(const struct gm_args *args, struct gm_broke
     return GM_OK;
 }
 
+/* Reads a text that the broker passes on to people. *out is empty if the option is not given. */
+static enum gm_status notice_read(const struct gm_args *args, const char *option, size_t max_bytes,
+                                  struct gm_bytes *out, struct gm_error *err)
+{
+    const char *text = gm_args_has(args, option) ? gm_args_value(args, option) : "";
+    *out = gm_message_text(text);
+    if (strlen(text) > max_bytes || out->size_bytes != strlen(text))
+        return gm_error_set(err, GM_USAGE, "%s: at most %zu bytes of UTF-8", option, max_bytes);
+    return GM_OK;
+}
+
+static enum gm_status notices_read(const struct gm_args *args, struct gm_broker_config *rules,
+                                   struct gm_error *err)
+{
+    struct gm_bytes help, both;
+    GM_TRY(notice_read(args, "--credits-help", GM_CREDITS_HELP_MAX, &help, err));
+    rules->credits_help = gm_args_value(args, "--credits-help");
+    GM_TRY(notice_read(args, "--message", GM_NOTICE_BYTES_MAX, &rules->message, err));
+    GM_TRY(notice_read(args, "--contact", GM_NOTICE_BYTES_MAX, &rules->contact, err));
+    GM_TRY(notice_read(args, "--recommend", GM_NOTICE_BYTES_MAX, &both, err));
+    if (both.size_bytes == 0)
+        return GM_OK;
+    const char *version = gm_args_value(args, "--recommend");
+    version += version[0] == 'v';
+    const size_t length = strspn(version, "0123456789.");
+    const char *url = version + length + strspn(version + length, " ");
+    if (length > GM_NOTICE_VERSION_BYTES_MAX || strspn(version, "0123456789") == 0 ||
+        (url[0] != '\0' && strncmp(url, "https://", strlen("https://")) != 0))
+        return gm_error_set(err, GM_USAGE,
+                            "--recommend: expected a version such as 0.2.0, or \"0.2.0 "
+                            "https://HOST/PAGE\"");
+    rules->version = (struct gm_bytes){(const uint8_t *)version, length};
+    rules->version_url = gm_message_text(url);
+    return GM_OK;
+}
+
 static enum gm_status prices_read(struct broker *broker, struct gm_broker_config *rules,
                                   struct gm_error *err)
 {
@@ -147,12 +183,7 @@ static enum gm_status prices_read(struct broker *broker, struct gm_broker_config
     GM_TRY(gm_args_duration(broker->args, "--notice", &rules->notice_ms, err));
     if (strlen(rules->currency) > CURRENCY_MAX)
         return gm_error_set(err, GM_USAGE, "--currency: at most %d bytes", CURRENCY_MAX);
-    rules->credits_help = gm_args_value(broker->args, "--credits-help");
-    if (rules->credits_help != NULL &&
-        (strlen(rules->credits_help) > GM_CREDITS_HELP_MAX ||
-         gm_message_text(rules->credits_help).size_bytes != strlen(rules->credits_help)))
-        return gm_error_set(err, GM_USAGE, "--credits-help: at most %d bytes of UTF-8",
-                            GM_CREDITS_HELP_MAX);
+    GM_TRY(notices_read(broker->args, rules, err));
     GM_TRY(share_read(broker->args, "--burn", &rules->burn_ppm, err));
     GM_TRY(share_read(broker->args, "--fee-to-bonds", &rules->stake_ppm, err));
     GM_TRY(share_read(broker->args, "--fee-to-demand", &rules->demand_ppm, err));

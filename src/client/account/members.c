@@ -72,7 +72,7 @@ enum gm_status gm_market_invitation_redeem(struct gm_market *market, const char 
                                            const char *name, struct gm_member_view *out,
                                            struct gm_error *err)
 {
-    struct gm_message request = {.type = GM_MESSAGE_REDEEM};
+    struct gm_message request = {.type = GM_MESSAGE_REDEEM, .redeem.roles = market->redeem_roles};
     struct gm_reply reply;
     if (!gm_hex_decode(request.redeem.code, sizeof request.redeem.code, code_hex))
         return gm_error_set(err, GM_USAGE,
