@@ -10,6 +10,7 @@
 #include "base/os/gpu_counters.h"
 #include "base/text.h"
 #include "device/gpu_presence.h"
+#include "device/groups.h"
 
 enum { THREADS_MAX = 4096, NAME_CHARS = 80, NOTE_CHARS = 2048 };
 
@@ -56,6 +57,8 @@ void gm_device_message_log(struct gm_device_notes notes, const char *format, ...
 {
     char text[NOTE_CHARS];
     va_list arguments;
+    if (notes.tell == NULL)
+        return;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
@@ -126,7 +129,7 @@ static enum gm_status choice_add_name(struct choice *choice, const char *name, s
 static enum gm_status choice_add_all(struct choice *choice, struct gm_error *err)
 {
     const struct gm_device_info *all[GM_DEVICES_MAX];
-    uint32_t count = gm_device_select_all(&choice->list, all);
+    const uint32_t count = gm_device_group_select(&choice->list, "all", choice->notes, all);
     choice->all = true;
     for (uint32_t i = 0; choice->training && i < count; i++) {
         if (!gm_device_is_processor(all[i]))
@@ -152,14 +155,11 @@ enum gm_status gm_device_no_gpu_error(struct gm_error *err)
 static enum gm_status choice_add_gpus(struct choice *choice, struct gm_error *err)
 {
     const struct gm_device_info *all[GM_DEVICES_MAX];
-    const uint32_t count = gm_device_select_all(&choice->list, all), before = choice->count;
+    const uint32_t count = gm_device_group_select(&choice->list, "gpus", choice->notes, all);
     choice->gpus = true;
-    for (uint32_t i = 0; i < count; i++) {
-        if (!gm_device_is_processor(all[i]))
-            GM_TRY(choice_add_optional(choice, all[i], err));
-    }
-    return choice->count > before ? GM_OK
-                                  : gm_error_at(err, gm_device_no_gpu_error(err), "--device gpus");
+    for (uint32_t i = 0; i < count; i++)
+        GM_TRY(choice_add_optional(choice, all[i], err));
+    return count > 0 ? GM_OK : gm_error_at(err, gm_device_no_gpu_error(err), "--device gpus");
 }
 
 /* Selects the devices of a comma-separated list, such as "cuda:0,cuda:1". */
@@ -191,7 +191,10 @@ static enum gm_status devices_select_from_args(const struct gm_args *args, struc
 {
     const char *backend = gm_args_value(args, "--backend");
     const char *device = gm_args_value(args, "--device");
-    if (device == NULL && backend == NULL)
+    const bool lends = device == NULL && backend == NULL && choice->offered;
+    if (lends && strcmp(gm_device_provider_default(args), "gpus") == 0)
+        device = "gpus";
+    else if (device == NULL && backend == NULL)
         backend = "cpu";
     if (backend != NULL)
         GM_TRY(gm_backend_probe(backend, &choice->list, err));
@@ -311,7 +314,7 @@ static void device_announce(const struct gm_args *args, const struct choice *cho
 {
     char label[GM_DEVICE_LABEL_CHARS];
     struct gm_device_info info;
-    if (gm_args_value(args, "--device") == NULL && gm_args_value(args, "--backend") == NULL &&
+    if (!choice->gpus && !gm_args_has(args, "--device") && !gm_args_has(args, "--backend") &&
         (device->reason[0] == '\0' || !gm_device_is_processor(choice->infos[index])))
         return;
     device->ops->info(device, &info);
@@ -374,7 +377,7 @@ static enum gm_status device_start(const struct gm_args *args, struct choice *ch
     struct gm_device *device;
     GM_TRY(device_limits_compute(out, index, choice->ram_bytes, err));
     GM_TRY(device_open(choice, index, &out->options[index], &device, err));
-    if (choice->training && choice->optional[index] &&
+    if (!choice->patient && choice->optional[index] &&
         !gm_device_is_processor(choice->infos[index]) &&
         !supports_profile(device, choice->profile)) {
         (void)gm_error_set(err, GM_UNSUPPORTED, "it is not offered for %s", device->reason);
@@ -480,14 +483,9 @@ enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device
     return out->count > 0 ? GM_OK : no_device_error(out, err);
 }
 
-static void message_discard(void *ctx, const char *text)
-{
-    (void)ctx, (void)text;
-}
-
 enum gm_status gm_devices_check(const struct gm_args *args, uint32_t *count, struct gm_error *err)
 {
-    struct choice choice = {.notes = {message_discard, NULL}};
+    struct choice choice = {.notes = GM_DEVICE_NO_NOTES, .offered = true};
     struct gm_room_limits limits;
     GM_TRY(devices_select_from_args(args, &choice, err));
     *count = choice.count;

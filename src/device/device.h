@@ -20,9 +20,10 @@
 #define GM_DEVICES_OPTIONS                                                                         \
     {"--device", "ID,...",                                                                         \
      "the devices to compute on, such as cuda:1, gpus or all; ids, PCI addresses or backends as "  \
-     "gradmill devices shows them, and several may be given (default: for init, train and the "    \
-     "replay of a result the best GPU, unless another option for devices, threads or memory is "   \
-     "given; otherwise cpu)", NULL},                                                               \
+     "gradmill devices shows them, and several may be given (default: for worker, service and "    \
+     "price gpus, unless --threads or --level is given; for init, train and the replay of a "      \
+     "result the best GPU, unless another option for devices, threads or memory is given; "        \
+     "otherwise cpu)", NULL},                                                                      \
     GM_DEVICE_LIMIT_OPTIONS
 #define GM_DEVICE_LIMIT_OPTIONS                                                                    \
     {"--backend", "NAME", "use only this backend; without --device, its first device", NULL},      \
@@ -44,6 +45,7 @@ struct gm_device_notes {
     void (*tell)(void *ctx, const char *text);
     void *ctx;
 };
+#define GM_DEVICE_NO_NOTES ((struct gm_device_notes){NULL, NULL})
 
 void gm_device_message_log(struct gm_device_notes notes, const char *format, ...) GM_PRINTF(2, 3);
 /* Tells the user why a GPU of this machine is missing from `list`, if one is. `list` holds the
@@ -81,12 +83,12 @@ struct gm_devices {
     } caps[GM_DEVICES_MAX]; /* The most memory that each device may be given. */
 };
 
-/* Opens all devices that GM_DEVICES_OPTIONS select. Each gets a part of --memory in proportion to
-   its own memory, but no more than it has. Unless --threads is given, the CPU gives up one compute
-   thread for each other device, to feed that device. Each device leaves --reserve-memory free, and
-   without --memory uses only what is available (room.h). A GPU that "all" or "gpus" selected and
-   that cannot be opened is skipped with a message, unless no device remains. Nothing is left open
-   after a failure. */
+/* Opens all devices that GM_DEVICES_OPTIONS select, or else a provider's (groups.h). Each gets a
+   part of --memory in proportion to its own memory, but no more than it has. Unless --threads is
+   given, the CPU gives up one compute thread for each other device, to feed that device. Each
+   device leaves --reserve-memory free, and without --memory uses only what is available (room.h). A
+   GPU that "all" or "gpus" selected and that cannot be opened or fails its test is skipped with a
+   message, unless no device remains. Nothing is left open after a failure. */
 enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device_notes notes,
                                     struct gm_devices *out, struct gm_error *err) GM_MUST_USE;
 /* Validates the device options as gm_devices_from_args does, but opens nothing and emits no

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "device/gpu_presence.h"
+#include "device/groups.h"
 
 enum { PIECE_BYTES = 64 << 20, PIECES_MAX = 4096 };
 
@@ -40,7 +41,7 @@ static uint32_t gpus_find(struct gm_device_notes notes, struct gm_device_list *l
     gm_device_missing_gpu_warn(notes, list);
     for (uint32_t i = 0; i < list->count; i++) {
         const struct gm_device_info *info = &list->devices[i];
-        if (gm_device_is_processor(info))
+        if (gm_device_is_processor(info) || gm_device_ruled_out_tell(list, info, notes))
             continue;
         uint32_t at = count++;
         for (; at > 0 && is_faster(info, out[at - 1]); at--)
@@ -79,7 +80,7 @@ static enum gm_status gpu_open_if_suitable(const struct gm_args *args, struct gm
                                            const struct gm_device_info *info,
                                            struct gm_devices *out, struct gm_error *err)
 {
-    if (info->speed_rank == 0)
+    if (gm_device_is_integrated(info))
         return gm_error_set(err, GM_UNSUPPORTED, "an integrated GPU is seldom faster than the CPU");
     GM_TRY(gm_devices_open_one(args, notes, list, info, out, err));
     if (out->devices[0]->profiles[GM_PROFILE_EXACT])
@@ -147,6 +148,14 @@ void gm_gpu_idle_tell(const struct gm_args *args, struct gm_device_notes notes,
         unused_gpu_report(notes, &list, gpus, i, idle);
 }
 
+void gm_gpu_unlent_tell(const struct gm_args *args, struct gm_device_notes notes,
+                        const struct gm_devices *lent)
+{
+    const struct gm_gpu_idle idle = {"--threads and --level choose the CPU", .lends = true};
+    if (gm_device_is_processor(&lent->infos[0]))
+        gm_gpu_idle_tell(args, notes, idle);
+}
+
 static bool device_can_open(const struct gm_device_list *list, const struct gm_device_info *info,
                             struct gm_device_notes notes)
 {
@@ -167,12 +176,11 @@ bool gm_gpu_group_add(const struct gm_device_list *list, const char *name,
                       const struct gm_device_info *out[static GM_DEVICES_MAX], uint32_t *count)
 {
     const struct gm_device_info *all[GM_DEVICES_MAX];
-    const bool with_cpu = strcmp(name, "all") == 0;
-    if (!with_cpu && strcmp(name, "gpus") != 0)
+    if (strcmp(name, "all") != 0 && strcmp(name, "gpus") != 0)
         return false;
-    const uint32_t all_count = gm_device_select_all(list, all);
+    const uint32_t all_count = gm_device_group_select(list, name, notes, all);
     for (uint32_t i = 0; i < all_count && *count < GM_DEVICES_MAX; i++) {
-        if (gm_device_is_processor(all[i]) ? with_cpu : device_can_open(list, all[i], notes))
+        if (gm_device_is_processor(all[i]) || device_can_open(list, all[i], notes))
             out[(*count)++] = all[i];
     }
     return true;

@@ -29,6 +29,10 @@ struct gm_gpu_idle {
 void gm_gpu_idle_tell(const struct gm_args *args, struct gm_device_notes notes,
                       struct gm_gpu_idle idle);
 
+/* Does the same for a provider whose default has chosen the CPU. */
+void gm_gpu_unlent_tell(const struct gm_args *args, struct gm_device_notes notes,
+                        const struct gm_devices *lent);
+
 /* Expands a group name, for commands that open devices themselves. If `name` is "all" or "gpus",
    appends those devices of `list` to `out` and returns true. A GPU that cannot be opened is skipped
    with a message. */

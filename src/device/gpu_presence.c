@@ -6,6 +6,7 @@
 
 #include "backend/registry.h"
 #include "backend/share.h"
+#include "base/linux_only.h"
 #include "base/os/dir.h"
 #include "base/os/machine.h"
 #include "base/os/path.h"
@@ -77,8 +78,9 @@ static bool nvidia_is_missing(const char *root, struct gm_error *why)
         return false;
     (void)gm_error_set(why, GM_UNAVAILABLE,
                        "this machine has an NVIDIA GPU, but CUDA does not find it: %sinstall "
-                       "NVIDIA's driver, or start the container with --gpus all",
-                       visible != NULL ? "check CUDA_VISIBLE_DEVICES, " : "");
+                       "NVIDIA's driver%s",
+                       visible != NULL ? "check CUDA_VISIBLE_DEVICES, " : "",
+                       gm_system_is_windows() ? "" : ", or start the container with --gpus all");
     return path_exists(root, NVIDIA_NODES) || pci_has_gpu(root, PCI_NVIDIA);
 }
 
@@ -89,8 +91,9 @@ static bool opencl_driver_is_missing(const char *root, struct gm_error *why)
     const bool amd = pci_has_gpu(root, PCI_AMD);
     (void)gm_error_set(why, GM_UNAVAILABLE,
                        "this machine has an %s GPU, but OpenCL does not find it: install the "
-                       "vendor's OpenCL driver, and join the groups render and video",
-                       amd ? "AMD" : "Intel");
+                       "vendor's OpenCL driver%s",
+                       amd ? "AMD" : "Intel",
+                       gm_system_is_windows() ? "" : ", and join the groups render and video");
     return amd || pci_has_gpu(root, PCI_INTEL);
 }
 

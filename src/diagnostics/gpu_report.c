@@ -11,6 +11,7 @@
 #include "base/own/own.h"
 #include "buyer/job_json.h"
 #include "call/version.h"
+#include "device/groups.h"
 #include "diagnostics/gpu_report_state.h"
 
 enum { FORMAT = 1, CASES_PERCENT = 80 /* The rest of a device's time is for benchmarks. */ };
@@ -130,6 +131,17 @@ static uint32_t untested_models_count(const struct gm_device_info *const *infos,
     return count;
 }
 
+/* Returns whether the device's driver has ruled it out. The report then only names it. */
+static bool ruled_out_list(struct gm_gpu_report *report, const struct gm_device_info *info)
+{
+    if (!gm_device_ruled_out_tell(report->options->list, info, report->options->notes))
+        return false;
+    (void)json_array_append_new(json_object_get(report->root, "ruled_out"),
+                                json_pack("{s:o, s:o}", "name", gm_text_json(info->name), "driver",
+                                          gm_text_json(info->driver)));
+    return true;
+}
+
 /* Tests each GPU within its share of the time limit. A GPU that CUDA cannot open is tried again
    through OpenCL. */
 static enum gm_status devices_report(struct gm_gpu_report *report, struct gm_error *err)
@@ -142,7 +154,8 @@ static enum gm_status devices_report(struct gm_gpu_report *report, struct gm_err
     uint32_t count = 0;
     for (uint32_t i = 0; i < (named ? options->named_count : options->list->count); i++) {
         infos[count] = named ? options->named[i] : &options->list->devices[i];
-        count += named || !gm_device_is_processor(infos[count]);
+        count += named ||
+                 !(gm_device_is_processor(infos[count]) || ruled_out_list(report, infos[count]));
     }
     if (count == 0)
         gm_gpu_report_fail(report, "no GPU was found; --device names another device\n%s",
@@ -168,11 +181,11 @@ static json_t *root_new(const struct gm_gpu_report_options *options)
     gm_machine_names_read(&system);
     (void)snprintf(text, sizeof text, "%s %s %s", system.system, system.release,
                    system.architecture);
-    return json_pack("{s:i, s:b, s:[], s:s, s:s, s:o, s:o, s:I, s:s?, s:[]}", "gradmill_report",
-                     FORMAT, "passed", 0, "failures", "version", GM_VERSION, "compiler",
-                     __VERSION__, "system", gm_text_json(text), "backends_without_devices",
-                     gm_text_json(options->probe_notes), "seed", (json_int_t)options->suite.seed,
-                     "only", options->suite.only, "devices");
+    return json_pack(
+        "{s:i, s:b, s:[], s:s, s:s, s:o, s:o, s:I, s:s?, s:[], s:[]}", "gradmill_report", FORMAT,
+        "passed", 0, "failures", "version", GM_VERSION, "compiler", __VERSION__, "system",
+        gm_text_json(text), "backends_without_devices", gm_text_json(options->probe_notes), "seed",
+        (json_int_t)options->suite.seed, "only", options->suite.only, "ruled_out", "devices");
 }
 
 static enum gm_status report_make(struct gm_gpu_report *report, struct gm_error *err)

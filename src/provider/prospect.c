@@ -192,8 +192,8 @@ enum gm_status gm_provider_earnings_estimate(struct gm_call *call, void *ctx, st
     (void)ctx;
     GM_TRY(gm_energy_options_read(&call->args, &energy, err));
     GM_TRY(broker_terms_get(call, &prospect, err));
-    gm_gpu_idle_tell(&call->args, gm_call_device_notices(call), GM_GPU_IDLE_BY_DEFAULT);
     GM_TRY(gm_devices_from_args(&call->args, gm_call_device_notes(call), &devices, err));
+    gm_gpu_unlent_tell(&call->args, gm_call_device_notices(call), &devices);
     const enum gm_status status = devices_price(call, &prospect, &energy, &devices, err);
     gm_devices_close(&devices);
     return status;

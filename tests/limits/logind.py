@@ -3,6 +3,8 @@
 logind_interface.py compares it with the real logind.
 """
 
+import time
+
 import dbus
 from dbusmock import MOCK_IFACE, mockobject
 from dbusmock.templates import logind
@@ -44,6 +46,12 @@ def Inhibit(self, what, who, why, mode):
 def Sleep(self, start):
     self.props[MAIN_IFACE]["PreparingForSleep"] = dbus.Boolean(start)
     self.EmitSignal(MAIN_IFACE, "PrepareForSleep", "b", [start])
+
+
+@dbus.service.method(MOCK_IFACE, in_signature="u")
+def Idle(self, seconds):
+    since = dbus.UInt64((time.time() - seconds) * 1e6)
+    self.props[MAIN_IFACE].update(IdleHint=dbus.Boolean(seconds > 0), IdleSinceHint=since)
 
 
 @dbus.service.method(MOCK_IFACE, in_signature="b")

@@ -239,8 +239,11 @@ static void abilities_find(const struct asking *a, struct gm_opencl_found *found
     if (lacks == NULL)
         lacks = arithmetic_lacks(found);
     found->exact = lacks == NULL;
+    found->info.ruled_out = !found->exact;
+    /* No other driver helps a GPU that already has Intel's own. */
     if (lacks != NULL)
-        snprintf(found->reason, sizeof found->reason, "%s%s", lacks, found->cpu ? "" : DRIVERS);
+        snprintf(found->reason, sizeof found->reason, "%s%s", lacks,
+                 found->cpu || found->asked_for_more ? "" : DRIVERS);
 }
 
 /* ---- the list ---- */
@@ -276,6 +279,15 @@ static enum gm_status device_add(struct asking *a, struct gm_opencl_found_list *
     return GM_OK;
 }
 
+/* Microsoft's compatibility pack lists every GPU again, without exact arithmetic and without an
+   address by which it could be recognised. */
+static bool platform_is_direct3d(const struct asking *a)
+{
+    char name[TEXT_BYTES_MAX];
+    platform_text_of(a, GM_CL_PLATFORM_NAME, name);
+    return strcmp(name, "OpenCLOn12") == 0;
+}
+
 enum gm_status gm_opencl_probe(const struct gm_opencl_api *api, struct gm_opencl_found_list *list,
                                struct gm_error *err)
 {
@@ -290,7 +302,8 @@ enum gm_status gm_opencl_probe(const struct gm_opencl_api *api, struct gm_opencl
         return GM_OK;
     for (uint32_t p = 0; p < platform_count && p < PLATFORMS_MAX; p++) {
         uint32_t count = 0;
-        if (api->clGetDeviceIDs(platforms[p], types, GM_DEVICES_MAX, devices, &count) != 0)
+        if (platform_is_direct3d(&(struct asking){.api = api, .platform = platforms[p]}) ||
+            api->clGetDeviceIDs(platforms[p], types, GM_DEVICES_MAX, devices, &count) != 0)
             continue;
         for (uint32_t d = 0; d < count && d < GM_DEVICES_MAX; d++) {
             struct asking a = {api, platforms[p], devices[d], p, d, NULL};

@@ -12,6 +12,7 @@
 #include "cli/verb.h"
 #include "device/gpu_choice.h"
 #include "device/gpu_presence.h"
+#include "device/groups.h"
 #include "diagnostics/gpu_report.h"
 
 enum { THREADS_MAX = 4096, NAME_CHARS = 80, SHOW_MS = 100, REPORT_MS = 9 * 60 * 1000 };
@@ -91,8 +92,11 @@ static enum gm_status devices_choose(struct selftest *test, struct gm_error *err
         (void)fprintf(stderr, "gradmill selftest: %s\n", why.text);
     if (gm_args_has(test->args, "--report") && !gm_args_has(test->args, "--for"))
         return GM_OK; /* The report has a choice of its own. */
-    for (uint32_t i = 0; !named && i < test->list.count; i++)
-        test->infos[test->count++] = &test->list.devices[i];
+    for (uint32_t i = 0; !named && i < test->list.count; i++) {
+        if (!gm_device_ruled_out_tell(&test->list, &test->list.devices[i],
+                                      (struct gm_device_notes){note_print, NULL}))
+            test->infos[test->count++] = &test->list.devices[i];
+    }
     if (test->count == 0)
         return gm_error_set(err, GM_UNAVAILABLE, "no device was found");
     return GM_OK;
