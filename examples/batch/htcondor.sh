@@ -4,10 +4,10 @@
 mkdir -p "$3" worker && ln -sfn "../$3" worker/receipts || exit
 chmod 600 workers.key || exit
 
-# HTCondor lists the job's GPUs with commas between them. Workers share one key, and each GPU needs
-# its own slot number under that key.
-gpus=$(printf %s "${_CONDOR_AssignedGPUs:-}" | tr , ' ' | wc -w)
-if [ "$gpus" -gt 0 ]; then
+# Workers share one key, and each GPU needs its own slot number under that key. The machine's ad
+# counts the job's GPUs. _CONDOR_AssignedGPUs cannot, because it says 10000 for none.
+gpus=$(sed -n 's/^GPUs *= *\([0-9][0-9]*\).*/\1/p' "${_CONDOR_MACHINE_AD:-/dev/null}")
+if [ "${gpus:-0}" -gt 0 ]; then
     slot=$(($2 * gpus)) device=--device=gpus
 else
     slot=$2 device=--threads=1

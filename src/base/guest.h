@@ -23,7 +23,7 @@ void gm_guest_enter(const struct gm_guest *guest);
 /* Returns the calling thread's guest, so that the threads it starts can enter the same one. */
 const struct gm_guest *gm_guest_current(void);
 /* Lowers the calling thread to idle priority if its guest asks for that. Each compute thread calls
-   this when it starts, and cannot undo it. */
+   this when it starts, and cannot rely on undoing it. */
 void gm_guest_compute(void);
 /* Whether the guest is paused. Returns false for NULL. */
 bool gm_guest_is_paused(const struct gm_guest *guest);

@@ -6,5 +6,5 @@ add_custom_target(gm_commit
 gm_library(NAME gm_call FOLDER call
   SOURCES ${CMAKE_CURRENT_BINARY_DIR}/commit.c args.c cache.c context.c dir_lock.c environment.c forms.c
           http_options.c json.c json_lines.c option_list.c record.c time_limit.c
-  DEPENDS gm_base gm_trust gm_limits PkgConfig::JANSSON)
+  DEPENDS gm_base gm_trust gm_limits gm_limits_server PkgConfig::JANSSON)
 target_include_directories(gm_call PUBLIC ${PROJECT_SOURCE_DIR}/include)

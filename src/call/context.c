@@ -7,7 +7,9 @@
 #include "base/fpmode.h"
 #include "base/mem.h"
 #include "base/os/thread.h"
+#include "base/text.h"
 #include "call/version.h"
+#include "limits/server/vigil.h"
 
 #define GM_STATUS(code, number, exit_code, sentence)                                               \
     _Static_assert(GRADMILL_##code == (number), "the header has the numbers of status.def");
@@ -15,6 +17,9 @@
 #undef GM_STATUS
 
 enum { LOG_TEXT_SIZE = 2048 };
+
+/* People leave these calls alone, so they keep the machine awake. */
+static const char LONG_VERBS[] = "train eval verify bench pull";
 
 struct gradmill_context {
     gradmill_callback *callback;
@@ -162,8 +167,12 @@ gradmill_status gm_call_run(gradmill_context *context, const char *verb,
     enum gm_status status = atomic_load(&context->cancelled)
                                 ? GM_CANCELLED
                                 : gm_args_from_list(&text, options, &call.args, &err);
+    struct gm_vigil vigil = {.runs = false};
+    if (gm_text_word_find(LONG_VERBS, verb) != NULL)
+        gm_vigil_begin(&vigil);
     if (status == GM_OK)
         status = work(&call, ctx, &err);
+    gm_vigil_end(&vigil);
     assert(context->waker.wake == NULL);
     if (status == GM_OK)
         err.text[0] = '\0';

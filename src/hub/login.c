@@ -1,12 +1,16 @@
 #include "hub/login.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "hub/cache.h"
+
+enum { PROFILES_BYTES_MAX = 1 << 20 };
 
 static bool is_blank(uint8_t byte)
 {
@@ -55,10 +59,56 @@ static enum gm_status stored_token_read(struct gm_hub_login *out, struct gm_erro
     return status;
 }
 
+/* Returns a profile's token in the text of the INI file of `hf auth login`, or NULL. */
+static const char *profile_token_find(char *text, const char *profile)
+{
+    char heading[GM_PATH_MAX];
+    bool inside = false;
+    const int length = snprintf(heading, sizeof heading, "[oauth-%s]", profile);
+    for (char *line; (line = gm_text_cut(&text, '\n')) != NULL;) {
+        if (line[0] == '[')
+            inside = strncmp(line, heading, (size_t)length) == 0;
+        else if (inside && strncmp(line, "hf_token = ", strlen("hf_token = ")) == 0)
+            return line + strlen("hf_token = ");
+    }
+    return NULL;
+}
+
+/* No other token takes a missing profile's place, since it would be another account's. */
+static enum gm_status profile_token_read(const char *profile, struct gm_hub_login *out,
+                                         struct gm_error *err)
+{
+    char path[GM_PATH_MAX], *active = gm_hub_token_path();
+    const char *slash = active != NULL ? strrchr(active, '/') : NULL, *token = NULL;
+    struct gm_buf text;
+    (void)snprintf(path, sizeof path, "%.*sstored_tokens",
+                   slash != NULL ? (int)(slash + 1 - active) : 0, slash != NULL ? active : "");
+    gm_buf_init(&text, PROFILES_BYTES_MAX);
+    const bool read = active != NULL && gm_file_read(path, &text, NULL) == GM_OK;
+    gm_mem_free(active);
+    gm_buf_append(&text, "", 1);
+    if (read && text.status == GM_OK)
+        token = profile_token_find((char *)text.data, profile);
+    const enum gm_status status =
+        token != NULL
+            ? access_token_parse(path, (struct gm_bytes){(const uint8_t *)token, strlen(token)},
+                                 out, err)
+            : gm_error_set(err, GM_USAGE, "HF_PROFILE: %.300s has no profile \"%.100s\"", path,
+                           profile);
+    out->stored = true;
+    gm_buf_fini(&text);
+    return status;
+}
+
 enum gm_status gm_hub_login_read(struct gm_hub_login *out, struct gm_error *err)
 {
     static const char *const variables[] = {"HF_TOKEN", "HUGGING_FACE_HUB_TOKEN"};
+    const char *profile = getenv("HF_PROFILE");
     *out = (struct gm_hub_login){0};
+    if (profile != NULL && profile[0] != '\0')
+        return is_env_flag_set("HF_HUB_DISABLE_IMPLICIT_TOKEN")
+                   ? GM_OK
+                   : profile_token_read(profile, out, err);
     for (size_t i = 0; i < sizeof variables / sizeof *variables; i++) {
         const char *value = getenv(variables[i]);
         if (value != NULL)

@@ -83,6 +83,8 @@ char *gm_throttle_text(char out[GM_THROTTLE_TEXT_SIZE], uint64_t throttle);
 /* ---- for the files that read ---- */
 
 enum { GM_SENSORS_TEXT_SIZE = 64 };
+/* A program that may only be drawing counts as computing from this load on. */
+enum { GM_SENSORS_COMPUTING_PERCENT = 25 };
 #define GM_SENSORS_RETRY_NS UINT64_C(5000000000)
 
 struct gm_sensors_ops {

@@ -66,7 +66,7 @@ struct nvml_sensors {
     bool pids_match;            /* The driver has listed this process under its own id. */
     uint32_t listed_pid;        /* The driver's id for this process is this, or 0 if unknown. */
     uint32_t current_pid;       /* The last reading took this id, or none if 0, for this process. */
-    unsigned long long sampled_us;
+    unsigned long long sampled_us, others_sampled_us;
     struct sample samples[SAMPLES_MAX];
 };
 
@@ -213,18 +213,6 @@ static uint32_t own_find(struct nvml_sensors *sensors)
     return best != NULL ? (sensors->listed_pid = best->pid) : 0;
 }
 
-/* More processes than the list holds are others in any case. */
-static void others_read(struct nvml_sensors *sensors, struct gm_sensors_reading *out)
-{
-    const struct processes *computing = &sensors->computing;
-    processes_read(sensors, sensors->nvml.computing, &sensors->computing);
-    sensors->current_pid = own_find(sensors);
-    out->has_others = computing->status == SUCCESS || computing->status == INSUFFICIENT_SIZE;
-    out->others = computing->status == INSUFFICIENT_SIZE
-                      ? 1
-                      : computing->count - is_listed(computing, sensors->current_pid);
-}
-
 /* A process that both draws and computes is in both lists, each time with all of its memory. */
 static void programs_add(const struct nvml_sensors *sensors, const struct processes *processes,
                          struct gm_sensors_programs *out)
@@ -240,15 +228,15 @@ static void programs_add(const struct nvml_sensors *sensors, const struct proces
     }
 }
 
-/* Gives each listed program the mean of its samples since the last call. Without any, the call
-   returns NOT_FOUND, and on older GPUs NOT_SUPPORTED; the loads then stay 0. */
-static void loads_add(struct nvml_sensors *sensors, struct gm_sensors_programs *out)
+/* Gives each listed program the mean of its samples after *since_us, which it advances. Without
+   any, the call returns NOT_FOUND, and on older GPUs NOT_SUPPORTED; the loads then stay 0. */
+static void loads_add(struct nvml_sensors *sensors, unsigned long long *since_us,
+                      struct gm_sensors_programs *out)
 {
     const struct sample *samples = sensors->samples;
     unsigned count = SAMPLES_MAX;
     if (sensors->nvml.samples == NULL ||
-        sensors->nvml.samples(sensors->device, sensors->samples, &count, sensors->sampled_us) !=
-            SUCCESS ||
+        sensors->nvml.samples(sensors->device, sensors->samples, &count, *since_us) != SUCCESS ||
         count > SAMPLES_MAX)
         return;
     for (uint32_t i = 0; i < out->count; i++) {
@@ -258,10 +246,35 @@ static void loads_add(struct nvml_sensors *sensors, struct gm_sensors_programs *
                 continue;
             sum += sample->sm_percent;
             taken++;
-            sensors->sampled_us = gm_u64_max(sensors->sampled_us, sample->time_us);
+            *since_us = gm_u64_max(*since_us, sample->time_us);
         }
         out->list[i].percent = taken > 0 ? sum / taken : 0;
     }
+}
+
+/* Counts the other programs that compute. File managers, editors and browsers are in the driver's
+   list of those too, so one that also draws counts only by its load. More processes than the list
+   holds are others in any case. */
+static void others_read(struct nvml_sensors *sensors, struct gm_sensors_reading *out)
+{
+    const struct processes *computing = &sensors->computing;
+    struct gm_sensors_programs both = {.count = 0};
+    struct processes drawing;
+    processes_read(sensors, sensors->nvml.computing, &sensors->computing);
+    sensors->current_pid = own_find(sensors);
+    out->has_others = computing->status == SUCCESS || computing->status == INSUFFICIENT_SIZE;
+    out->others = computing->status == INSUFFICIENT_SIZE;
+    if (computing->count == is_listed(computing, sensors->current_pid))
+        return;
+    processes_read(sensors, sensors->nvml.drawing, &drawing);
+    for (const struct process *p = computing->list; p < computing->list + computing->count; p++) {
+        if (p->pid != sensors->current_pid)
+            out->others += !is_listed(&drawing, p->pid) || !gm_sensors_program_of(&both, p->pid);
+    }
+    if (both.count > 0)
+        loads_add(sensors, &sensors->others_sampled_us, &both);
+    for (uint32_t i = 0; i < both.count; i++)
+        out->others += both.list[i].percent >= GM_SENSORS_COMPUTING_PERCENT;
 }
 
 /* The samples cover other moments than the whole GPU's load does, so this process's load cannot be
@@ -278,7 +291,7 @@ static bool nvml_programs(struct gm_sensors *base, uint64_t now_ns, struct gm_se
         out->proc = NULL;
     /* This is the slowest call, and a GPU that only this process uses does not need it. */
     if (out->count > 1 || (out->count == 1 && !out->list[0].own))
-        loads_add(sensors, out);
+        loads_add(sensors, &sensors->sampled_us, out);
     return base->closed && !is_listed(&sensors->computing, sensors->current_pid);
 }
 

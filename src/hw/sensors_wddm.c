@@ -12,13 +12,11 @@
 /* Programs below this much GPU memory are listed only if they cause load, since a desktop has
    dozens that hold a little. */
 #define NOTICED_BYTES (UINT64_C(256) << 20)
-/* The counters do not tell compute from graphics, so a program counts as computing if its load
-   reaches COMPUTING_PERCENT. */
-enum { NOTICED_PERCENT = 5, COMPUTING_PERCENT = 25 };
+enum { NOTICED_PERCENT = 5 };
 
 struct tally {
     struct gm_sensors_programs programs;
-    uint64_t memory_bytes; /* The sum over all programs, including unlisted ones. */
+    uint64_t memory_bytes; /* The GPU's own count, or else the sum over all programs. */
 };
 
 struct wddm_sensors {
@@ -33,8 +31,9 @@ struct wddm_sensors {
 static void counter_sample_add(void *ctx, const struct gm_gpu_count *count)
 {
     struct tally *tally = ctx;
-    tally->memory_bytes += count->memory_bytes;
-    if (count->memory_bytes < NOTICED_BYTES && count->percent < NOTICED_PERCENT)
+    tally->memory_bytes = count->memory_bytes + (count->is_whole ? 0 : tally->memory_bytes);
+    if (count->is_whole ||
+        (count->memory_bytes < NOTICED_BYTES && count->percent < NOTICED_PERCENT))
         return;
     struct gm_sensors_program *program = gm_sensors_program_of(&tally->programs, count->pid);
     if (program == NULL)
@@ -56,7 +55,8 @@ static void wddm_read(struct gm_sensors *base, uint64_t now_ns, struct gm_sensor
     out->has_others = programs->known;
     out->others = 0;
     for (uint32_t i = 0; i < programs->count; i++) {
-        out->others += !programs->list[i].own && programs->list[i].percent >= COMPUTING_PERCENT;
+        out->others +=
+            !programs->list[i].own && programs->list[i].percent >= GM_SENSORS_COMPUTING_PERCENT;
         percent += programs->list[i].percent;
     }
     if (!programs->known || sensors->nvml != NULL)

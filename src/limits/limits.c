@@ -12,7 +12,11 @@ enum {
     POWER_EVERY_MS = 1000, /* The average takes one power reading per interval. */
     GIVING_BACK_MS = 3000, /* Returning a lease and getting the broker's reply takes this long. */
     PACE_MS = 300000,      /* The share of time spent in breaks is averaged over this period. */
-    PACE_PERCENT = 10,     /* A smaller change in the share of breaks is not reported. */
+    /* The owner counts as away after this long without input. No desktop sleeps so soon. */
+    AWAY_MS = 30000,
+    AWAKE_WORKLESS_MS = 3600000, /* The machine stays awake this long for a task to come. */
+    AWAKE_BEFORE_MINUTES = 180,  /* It stays awake for hours that begin this soon. */
+    PACE_PERCENT = 10,           /* A smaller change in the share of breaks is not reported. */
     PPM_PER_CENT = 10000,
     /* A break counts as 99 % rest, so that no device is reported to have no speed at all. */
     BREAK_PPM = 990000,
@@ -321,17 +325,37 @@ static void exit_decide(struct gm_limits_state *state, const struct gm_limits_re
 
 /* ---- the resulting order to the worker ---- */
 
-/* Returns whether to keep the machine awake. That includes a minute after a lease, since the next
-   one usually follows within moments and a desktop would sleep in the gap. */
+/* Returns whether the device may work now, or soon will if only the machine does not sleep. */
+static bool work_is_near(const struct gm_limits_state *state,
+                         const struct gm_limits_readings *readings)
+{
+    const struct gm_limits *limits = &state->limits;
+    struct gm_limits_readings soon = *readings;
+    struct gm_limits_order order = {.word = GM_LIMITS_WORK};
+    bool open = true;
+    const uint32_t minutes =
+        limits->scheduled ? gm_hours_minutes_until_change(&limits->hours, soon.week_s / 60, &open)
+                          : 0;
+    if (!open && minutes <= AWAKE_BEFORE_MINUTES)
+        soon.week_s = (soon.week_s + minutes * 60) % (GM_WEEK_MINUTES * 60);
+    if (soon.quiet_ms >= AWAY_MS || soon.quiet_ms >= limits->idle_ms / 2)
+        soon.quiet_ms = limits->idle_ms;
+    return !state->ending && !state->given_back && soon.traffic[0] == '\0' &&
+           !machine_limit_stops_work(state, &soon, &order) &&
+           !device_limit_stops_work(limits, &soon, order.why);
+}
+
+/* Returns whether to keep the machine awake. A desktop sleeps about when --idle has passed, and
+   nothing wakes it for the next task, so it is also kept awake while work is near. */
 static bool should_keep_machine_awake(struct gm_limits_state *state,
                                       const struct gm_limits_readings *readings,
                                       enum gm_limits_word word)
 {
-    if (readings->leased_ms != 0)
-        state->last_lease_ms = readings->now_ms;
-    const bool between = word == GM_LIMITS_WORK && state->last_lease_ms != 0 &&
-                         readings->now_ms - state->last_lease_ms < KEEP_MS;
-    return (readings->leased_ms != 0 || between) && !state->limits.allows_sleep &&
+    if (readings->leased_ms != 0 || word != GM_LIMITS_WORK || state->asking_ms == 0)
+        state->asking_ms = readings->now_ms;
+    const bool expects =
+        readings->now_ms - state->asking_ms < AWAKE_WORKLESS_MS && work_is_near(state, readings);
+    return (readings->leased_ms != 0 || expects) && !state->limits.allows_sleep &&
            readings->battery != GM_LIMITS_YES && !readings->sleeps;
 }
 

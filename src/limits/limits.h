@@ -131,7 +131,7 @@ struct gm_limits_state {
     uint64_t stopped_ms;
     /* Another program has needed the device since this time. It is 0 if none does. */
     uint64_t yielded_ms;
-    uint64_t last_lease_ms; /* A lease was last held at this time, unless it is 0. */
+    uint64_t asking_ms; /* The device has asked for a lease in vain since this time. */
     /* The device has exceeded its temperature limit, and is not yet 3 degrees below that limit. */
     bool hot;
     /* These are the moving average of the power draw, and the time of its last update. */

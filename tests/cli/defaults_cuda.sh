@@ -103,7 +103,7 @@ until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\)$/\1/p' broker.log | head 
     kill -0 $broker 2>/dev/null || { cat broker.log; fail "the broker does not start"; }
 done
 mkfifo lines
-worker_until 'cuda:0, .* stays idle: --device cuda:0 lends it'
+worker_until 'cuda:0, .* stays idle: --device cuda:0 lends it' --threads 1
 said 'it may keep up to .* of models and data in'
 
 # `submit` must also warn of emulation on a trusted worker's GPU, although no listing shows that

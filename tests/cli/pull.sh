@@ -62,6 +62,10 @@ expect 0 gated--tiny pull gated/tiny
 with HF_TOKEN=other expect 7 'HTTP 403' pull gated/tiny
 with HUGGING_FACE_HUB_TOKEN=other expect 7 'HTTP 403' pull gated/tiny
 with HF_HUB_DISABLE_IMPLICIT_TOKEN=1 expect 7 'HTTP 401' pull gated/tiny
+printf '[oauth-work2]\r\nhf_token = other\r\n\r\n[oauth-work]\r\nrefresh_token = x\r\nhf_token = secret\r\n' >home/stored_tokens
+with HF_PROFILE=work2 expect 7 'HTTP 403' pull gated/tiny
+with HF_PROFILE=work with HF_TOKEN=other expect 0 gated--tiny pull gated/tiny
+with HF_PROFILE=home expect 2 'stored_tokens has no profile "home"' pull gated/tiny
 echo expired >home/token
 expect 0 good--tiny pull good/tiny
 expect 7 'hf auth login' pull gated/tiny

@@ -164,6 +164,7 @@ if(TARGET fake_cuda)
   e2e_story(cuda HELPER fake_cuda LABELS ci_once devices)
   e2e_story(provenance_devices HELPER fake_cuda LABELS all opencl devices)
   e2e_story(cuda_faults HELPER fake_cuda LABELS ci_once devices)
+  e2e_story(laptop HELPER fake_laptop LABELS ci_once devices)
   e2e_story(yield HELPER fake_cuda LABELS ci_once devices)
   if(TARGET hw_fake_nvml)
     gm_script_test(NAME e2e_card_states SCRIPT test_card_states.sh LABELS e2e ci_once devices

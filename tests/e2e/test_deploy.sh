@@ -126,9 +126,11 @@ mkdir "$dir/spool"
 
 # Runs the worker as one HTCondor job until it is evicted. Sets $attested to the number of signed
 # results that are then in the spool.
-stay() { # SLOT=BACKEND [VARIABLE=VALUE...]
+stay() { # SLOT=BACKEND GPUS [VARIABLE=VALUE...]
     slots=$1
-    shift
+    printf 'TotalGPUs = 4\nGPUs = %s\nGPUs_Capability = 8.6\n' "$2" >"$dir/machine.ad"
+    shift 2
+    set -- _CONDOR_MACHINE_AD="$dir/machine.ad" "$@"
     rm -rf "$dir/sandbox"
     cp -r "$dir/spool" "$dir/sandbox"
     cp "$dir/broker.key.pub" "$dir/sandbox"
@@ -145,12 +147,12 @@ stay() { # SLOT=BACKEND [VARIABLE=VALUE...]
     done
     attested=$(grep -rao urn:gradmill:attestation:1 "$dir/spool" | wc -l)
 }
-stay 0=cuda _CONDOR_AssignedGPUs=GPU-10111213 LD_LIBRARY_PATH="$driver"
+stay 0=cuda 1 _CONDOR_AssignedGPUs=GPU-10111213 LD_LIBRARY_PATH="$driver"
 first=$attested
 [ "$first" -gt 0 ] || fail "the receipts stayed on the machine"
 mv "$dir/spool" "$dir/first"
 cp -r "$dir/first" "$dir/spool"
-stay 0=cpu
+stay 0=cpu 0 _CONDOR_AssignedGPUs=10000
 for file in "$dir"/first/*/*; do
     cmp -n "$(wc -c <"$file")" "$file" "$dir/spool/${file#"$dir"/first/}" || fail "the first stay's receipts are lost"
 done

@@ -92,6 +92,19 @@ Test(rivals, a_closed_device_does_not_hide_the_only_other_program)
     machine_free(&m);
 }
 
+Test(rivals, a_program_that_also_draws_counts_as_computing_only_under_load)
+{
+    machine_setup("nvidia");
+    file_printf(&m, "nvml/0", "compute 12 40 2\ngraphics 12 40 2\n");
+    cr_assert(sensors_tick(&m)->has_others && m.reading.others == 0);
+    file_printf(&m, "nvml/0", "compute 12 40 2\ngraphics 12 40 2\ncompute 14 500 0\n");
+    cr_assert_eq(sensors_tick(&m)->others, 1);
+    file_printf(&m, "nvml/0", "compute 12 900 60\ngraphics 12 900 60\n");
+    cr_assert_eq(sensors_tick(&m)->others, 1);
+    cr_assert_eq(rival_poll_for(4), GM_LIMITS_YES);
+    machine_free(&m);
+}
+
 Test(rivals, in_a_container_the_worker_learns_which_of_the_hosts_ids_is_its_own)
 {
     machine_setup("nvidia");

@@ -409,28 +409,57 @@ Test(limits, the_sensors_are_needed_in_the_very_step_that_ends_a_pause)
 
 /* ---- system suspend ---- */
 
-Test(limits, the_machine_stays_awake_for_leases_on_mains_and_the_gaps_between_them)
+static bool is_awake_after(struct day *day, uint64_t ms)
+{
+    time_advance(day, ms);
+    return day->order.awake;
+}
+
+Test(limits, the_machine_stays_awake_on_mains_until_an_hour_has_passed_without_a_lease)
 {
     struct day day = fixture_new((struct gm_limits){.idle_ms = 0});
-    time_advance(&day, 1);
-    cr_assert(!day.order.awake);
+    cr_assert(is_awake_after(&day, 1));
+    cr_assert(!is_awake_after(&day, 60 * MINUTE_MS));
     day.readings.leased_ms = 1;
-    time_advance(&day, 1);
-    cr_assert(day.order.awake);
+    cr_assert(is_awake_after(&day, 1));
     day.readings.battery = GM_LIMITS_YES;
-    time_advance(&day, 1);
-    cr_assert(!day.order.awake);
+    cr_assert(!is_awake_after(&day, 1));
     day.readings.battery = GM_LIMITS_NO;
     day.readings.leased_ms = 0;
-    time_advance(&day, MINUTE_MS - 1);
-    cr_assert(day.order.awake);
-    time_advance(&day, 1);
-    cr_assert(!day.order.awake);
+    cr_assert(is_awake_after(&day, 60 * MINUTE_MS - 1));
+    cr_assert(!is_awake_after(&day, 1));
 
     day = fixture_new((struct gm_limits){.allows_sleep = true});
     day.readings.leased_ms = 1;
-    time_advance(&day, 1);
+    cr_assert(!is_awake_after(&day, 1));
+}
+
+Test(limits, no_sleep_timer_runs_out_while_the_worker_waits_for_idleness)
+{
+    struct day day = fixture_new((struct gm_limits){.idle_ms = 90 * MINUTE_MS});
+    day.readings.quiet_ms = 10000;
+    cr_assert(!is_awake_after(&day, 1));
+    for (int minutes = 1; minutes <= 200; minutes++) {
+        day.readings.quiet_ms = minutes * MINUTE_MS;
+        cr_assert_eq(is_awake_after(&day, MINUTE_MS), minutes < 89 + 60, "at %d", minutes);
+    }
+}
+
+Test(limits, the_machine_stays_awake_only_for_work_that_can_come)
+{
+    struct gm_limits limits = {.scheduled = true, .yields = true};
+    cr_assert_eq(gm_hours_parse("", "16:00-18:00", &limits.hours, NULL), GM_OK);
+    struct day day = fixture_new(limits);
+    cr_assert(!is_awake_after(&day, 59 * MINUTE_MS));
+    cr_assert(is_awake_after(&day, MINUTE_MS));
+    day.readings.rival = GM_LIMITS_YES;
+    cr_assert(!is_awake_after(&day, 1));
+    day.readings.rival = GM_LIMITS_NO;
+    event_send(&day, GM_LIMITS_PAUSE, MINUTE_MS);
     cr_assert(!day.order.awake);
+    cr_assert(is_awake_after(&day, 179 * MINUTE_MS));
+    cr_assert(is_awake_after(&day, 2 * MINUTE_MS));
+    cr_assert(!is_awake_after(&day, 120 * MINUTE_MS));
 }
 
 Test(limits, a_forced_sleep_hands_the_steps_in_and_the_work_goes_on_after_it)

@@ -225,6 +225,7 @@ Test(opencl_probe, tells_what_a_device_lacks)
         const struct gm_opencl_found *found = &list->found[i];
         cr_assert_eq(found->builds, want[i].builds, "device %d", i);
         cr_assert_eq(found->exact, want[i].exact, "device %d", i);
+        cr_assert_eq(found->info.ruled_out, !want[i].exact, "device %d", i);
         cr_assert_eq(found->divides, want[i].divides, "device %d", i);
         cr_assert_not_null(strstr(found->reason, want[i].reason), "%s", found->reason);
         cr_assert_eq(found->exact, found->reason[0] == '\0');

@@ -2,26 +2,29 @@
 # exact arithmetic (opencl:0), and the stock setting to sleep after five idle minutes.
 #
 #   . tests/service/laptop.sh
-#   laptop_gpus FILE [UNPACKED]    FILE is that of the target fake_laptop, and UNPACKED the folder
-#                                  of gradmill.exe in a test of Windows
+#   laptop_gpus FILE [UNPACKED]    after market_open; FILE is that of the target fake_laptop, and
+#                                  UNPACKED the folder of gradmill.exe in a test of Windows
 #
 # The test is skipped if the program has no CUDA kernels. The card computes on the CPU, so give it
 # tiny jobs and a short --test-for. --threads makes a provider's verbs take the CPU instead.
+# $dir/card/0 holds its sensors, as tests/hw/fake_nvml.c describes.
 #
 # On Linux, with tests/limits/machine.sh and after machine_isolate:
 #
 #   laptop_desk                    logs the owner in, who is present
 #   laptop_idle SECONDS            says that the owner left so long ago; 0 brings the owner back
 #   laptop_is_kept_awake
-# shellcheck shell=sh disable=SC2154 # The test's helpers set $gradmill and $exe.
+# shellcheck shell=sh disable=SC2154 # The test's helpers set $dir, $gradmill and $exe.
 
 laptop_sleep_s=300
 
 laptop_gpus() { # FILE [UNPACKED]
     unset CUDA_VISIBLE_DEVICES CUDA_DEVICE_ORDER
-    export GM_FAKE_CUDA_CAPABILITY=61
+    export GM_FAKE_CUDA_CAPABILITY=61 GM_FAKE_NVML="$dir/card"
+    mkdir -p "$dir/card" && echo 'self 0 0 0' >"$dir/card/0"
     if [ $# -gt 1 ]; then
-        cp "$1" "${1%/*}"/../lib/*.dll "$2/" || exit 1
+        cp "${1%/*}"/*.dll "${1%/*}/../lib/nvcuda.dll" "$2/" || exit 1
+        GM_FAKE_NVML=$(windows_path "$dir/card")
         export WINEDLLOVERRIDES="opencl=n${WINEDLLOVERRIDES:+;$WINEDLLOVERRIDES}"
         laptop_devices=$("$exe" devices --no-test)
     else

@@ -294,9 +294,12 @@ enum gm_status gm_cuda_open(const struct gm_device_info *info,
     device->base.tuning = &device->tuning;
     device->base.compiler = gm_cuda_image().toolkit;
     enum gm_status status = start(device, info, options, err);
-    /* A context that is lost from the start is so for as long as the process lives. */
+    /* A context that is lost from the start is so for as long as the process lives. An unknown
+       error may pass, unless it prevents the context: that takes a reload of the driver, which this
+       process would block. */
     if (status == GM_UNAVAILABLE && device->lost_code != 0 &&
-        device->lost_code != GM_CUDA_ERROR_UNKNOWN)
+        (device->lost_code != GM_CUDA_ERROR_UNKNOWN ||
+         strcmp(device->lost_call, "cuDevicePrimaryCtxRetain") == 0))
         status =
             gm_error_set(err, GM_REFUSED,
                          "cuda: device %s (%s) is lost to this process: since an earlier fault "

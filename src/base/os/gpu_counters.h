@@ -15,6 +15,9 @@ bool gm_gpu_memory_is_paged(void);
 struct gm_gpu_count {
     uint32_t pid;
     bool is_ours;
+    /* This is the memory of the whole GPU, which follows that of the processes if it is known. It
+       is less than their sum, in which a window counts for its program and for the compositor. */
+    bool is_whole;
     uint64_t memory_bytes; /* The dedicated GPU memory that the process uses. */
     /* The share of the time since the last read for which the process kept one engine busy. */
     uint32_t percent;

@@ -18,7 +18,8 @@ struct gm_power;
 
 /* Starts a thread that calls `heard` for each power event. The system waits for that call: about
    two seconds before a sleep, and at the end of a session while it shows `reason` to the user.
-   `reason` is also what `powercfg /requests` shows. Returns NULL on failure. */
+   `reason` is also what `powercfg /requests` shows. It also exempts the process from power
+   throttling. Returns NULL on failure. */
 struct gm_power *gm_power_open(const char *reason, void (*heard)(void *ctx, enum gm_power_event),
                                void *ctx);
 void gm_power_close(struct gm_power *power); /* `power` may be NULL. */

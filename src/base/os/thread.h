@@ -2,11 +2,14 @@
 #ifndef GM_BASE_OS_THREAD_H
 #define GM_BASE_OS_THREAD_H
 
+#include <pthread.h>
 #include <stdbool.h>
 
 /* From now on, the calling thread runs only when nobody else wants the CPU. If the system refuses,
    its priority stays. */
 void gm_thread_priority_idle(void);
+/* Undoes that for any thread of this process. Linux refuses it to most users. */
+void gm_thread_priority_restore(pthread_t thread);
 
 /* ---- locales ---- */
 

@@ -14,6 +14,7 @@
 #include "device/gpu_presence.h"
 #include "device/groups.h"
 #include "diagnostics/gpu_report.h"
+#include "limits/server/vigil.h"
 
 enum { THREADS_MAX = 4096, NAME_CHARS = 80, SHOW_MS = 100, REPORT_MS = 9 * 60 * 1000 };
 
@@ -342,11 +343,14 @@ static enum gm_status selftest_run(const struct gm_args *args, struct gm_error *
     if (status == GM_OK)
         status = gm_stop_start(&test->stop, (struct gm_stop_calls){.ctx = NULL}, err);
     if (status == GM_OK) {
+        struct gm_vigil vigil;
+        gm_vigil_begin(&vigil);
         status = devices_choose(test, err);
         if (status == GM_OK && gm_args_has(args, "--for"))
             status = load_test(test, err);
         else if (status == GM_OK)
             status = (gm_args_has(args, "--report") ? report_write : all_test)(test, err);
+        gm_vigil_end(&vigil);
         gm_stop_end(&test->stop);
     }
     if (test != NULL)

@@ -4,5 +4,5 @@ else()
   set(system awake.c battery.c idle.c logind.c presence_linux.c programs_linux.c sdbus.c)
 endif()
 gm_library(NAME gm_limits_server FOLDER limits/server
-  SOURCES control.c keeper.c meter.c numbers_file.c rivals.c whereabouts.c ${system}
+  SOURCES control.c keeper.c meter.c numbers_file.c rivals.c vigil.c whereabouts.c ${system}
   DEPENDS gm_base gm_backend gm_hw gm_limits)

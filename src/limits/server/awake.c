@@ -140,7 +140,7 @@ static int inhibitor_set(struct link *link, struct inhibitor *inhibitor, const c
         return 0;
     const int result = gm_sdbus_functions_get()->sd_bus_call_method(
         link->bus, GM_LOGIND, "Inhibit", NULL, &inhibitor->reply, "ssss", "sleep", GM_AWAKE_WHO,
-        "A training task is running", mode);
+        "Computing, or waiting for a task", mode);
     if (result < 0)
         retry_defer(&inhibitor->retry);
     else

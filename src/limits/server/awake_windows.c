@@ -51,7 +51,8 @@ struct gm_awake *gm_awake_open(bool may_block, const struct gm_log *log)
     }
     awake->may_block = may_block;
     awake->log = log;
-    awake->power = gm_power_open(GM_AWAKE_WHO " has a training task", power_event_handle, awake);
+    awake->power = gm_power_open(GM_AWAKE_WHO " is computing, or waiting for a task",
+                                 power_event_handle, awake);
     atomic_store(&awake->refused, may_block && awake->power == NULL);
     return awake;
 }

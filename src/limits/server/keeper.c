@@ -128,7 +128,7 @@ static void readings_take(struct gm_keeper *keeper, const struct gm_limits_event
     if (limits->idle_ms != 0)
         gm_presence_input_read(keeper->presence, readings);
     keeper->config.look(keeper->config.ctx, readings);
-    if (limits->mains || (!limits->allows_sleep && readings->leased_ms != 0))
+    if (limits->mains || !limits->allows_sleep)
         readings->battery = gm_presence_battery_read(keeper->presence);
     readings->sleeps = gm_awake_sleep_is_announced(keeper->awake);
     if (keeper->config.yields_to != NULL && readings->now_ms - keeper->named_ms >= NAMED_EVERY_MS) {
@@ -199,16 +199,19 @@ static void limits_evaluate(struct gm_keeper *keeper, uint32_t addressee,
     const struct gm_limits_order whole = orders_join(orders, count);
     stop_or_resume_log(keeper, NULL, &keeper->order, &whole);
     keeper->config.order(keeper->config.ctx, &whole);
+    /* A sleep waits for open GPUs too, since NVIDIA's driver may not survive one with them. */
+    bool delays_sleep = keeper->readings.leased_ms != 0;
     for (uint32_t i = 0; i < keeper->device_count; i++) {
         struct watched *device = &keeper->devices[i];
         if (count > 1 && (strcmp(orders[i].why, whole.why) != 0 ||
                           strcmp(device->order.why, keeper->order.why) != 0))
             stop_or_resume_log(keeper, device->name, &device->order, &orders[i]);
         device->order = orders[i];
+        delays_sleep = delays_sleep || (device->gpu && !device->closed);
         if (keeper->config.device_order != NULL)
             keeper->config.device_order(keeper->config.ctx, i, &orders[i], &device->reading);
     }
-    gm_awake_inhibitors_set(keeper->awake, whole.awake, keeper->readings.leased_ms != 0);
+    gm_awake_inhibitors_set(keeper->awake, whole.awake, delays_sleep);
     keeper->order = whole;
 }
 

@@ -140,6 +140,8 @@ static void device_give(struct gm_hand *hand, struct gm_lane_job job)
     job.serial = ++hand->given;
     job.closes = hand->slot->rests;
     gm_slot_recall(hand->slot);
+    if (job.closes)
+        gm_slot_hasten(hand->slot);
     gm_lane_give(&hand->slot->work_lane, job);
 }
 

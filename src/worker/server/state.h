@@ -342,6 +342,9 @@ struct gm_memory_request gm_slot_memory_request(const struct gm_slot *slot,
 /* The host memory that a device's owner leaves for segments. */
 uint64_t gm_slot_segment_bytes(const struct gm_device_info *info);
 
+/* Raises the device's thread from idle priority until its next job. A game that is starting takes
+   all cores, and would starve the thread that gives it the card. */
+void gm_slot_hasten(struct gm_slot *slot);
 /* The work lane's (work.c); `ctx` is the slot. */
 void gm_slot_work(void *ctx, struct gm_lane_job *job);
 enum gm_status gm_slot_executor_make(struct gm_slot *slot, struct gm_error *err) GM_MUST_USE;

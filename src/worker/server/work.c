@@ -8,6 +8,7 @@
 #include "base/os/clock.h"
 #include "base/os/memory.h"
 #include "base/os/process.h"
+#include "base/os/thread.h"
 #include "worker/server/state.h"
 
 enum { NAP_MS = 20 };
@@ -422,6 +423,12 @@ static void flag_arm(atomic_bool *flag, const _Atomic uint64_t *stopped, uint64_
         atomic_store(flag, true);
 }
 
+void gm_slot_hasten(struct gm_slot *slot)
+{
+    if (slot->guest != NULL && slot->guest->idle)
+        gm_thread_priority_restore(slot->work_lane.thread);
+}
+
 static void job_take(struct gm_slot *slot, struct gm_lane_job *job)
 {
     struct gm_hand *hand = &slot->hands[job->hand];
@@ -429,7 +436,10 @@ static void job_take(struct gm_slot *slot, struct gm_lane_job *job)
     struct gm_notice notice = {
         .slot = slot->number, .hand = job->hand, .event = {.number = job->number}};
     gm_guest_enter(slot->guest);
-    gm_guest_compute(); /* this thread is the device's first */
+    if (job->closes)
+        gm_slot_hasten(slot);
+    else
+        gm_guest_compute(); /* this thread is the device's first */
     if (job->kind == GM_LANE_REST)
         return;
     if (job->kind == GM_LANE_CLOSE) {

@@ -51,12 +51,14 @@ set_source_files_properties(tensor_cores.c PROPERTIES COMPILE_OPTIONS
   "-O2;-fno-trapping-math;-funroll-loops;-ftree-vectorize;${vectors}")
 set(whole ${driver} ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp order_untold.c order_untouched.c)
 
-# The integrated GPU of tests/service/laptop.sh has its own folder, since other tests need the real OpenCL.
-function(fake_laptop file)
+# The integrated GPU and the sensors of tests/service/laptop.sh have their own folder, since other tests need the real OpenCL.
+function(fake_laptop file nvml_file)
   set(folder ${CMAKE_CURRENT_BINARY_DIR}/lib-laptop)
   fake_library(fake_laptop ${file} integrated.c integrated_rest.c)
   target_include_directories(fake_laptop PRIVATE ${PROJECT_SOURCE_DIR}/src)
-  add_dependencies(fake_laptop fake_cuda fake_nvml)
+  fake_library(fake_laptop_nvml ${nvml_file} ../../hw/fake_nvml.c)
+  target_include_directories(fake_laptop_nvml PRIVATE ${PROJECT_SOURCE_DIR}/src)
+  add_dependencies(fake_laptop fake_cuda fake_laptop_nvml)
 endfunction()
 
 # The kernels need only headers of the C++ library. Told of that language, CMake would have zig compile all of it.
@@ -68,7 +70,7 @@ if(WIN32)
     -D_LIBCPP_ASSERTION_SEMANTIC_DEFAULT=_LIBCPP_ASSERTION_SEMANTIC_IGNORE)
   fake_library(fake_cuda nvcuda.dll ${whole})
   fake_library(fake_nvml nvml.dll nvml.c)
-  fake_laptop(OpenCL.dll)
+  fake_laptop(OpenCL.dll nvml.dll)
   return()
 endif()
 
@@ -85,7 +87,7 @@ foreach(version 12 13)
   target_compile_definitions(fake_cublaslt_${version} PRIVATE FAKE_LT_VERSION="${version}")
 endforeach()
 fake_library(fake_nvml libnvidia-ml.so.1 nvml.c)
-fake_laptop(libOpenCL.so.1)
+fake_laptop(libOpenCL.so.1 libnvidia-ml.so.1)
 
 # The driver once more, for a program under ThreadSanitizer, which then watches what kernels do.
 if(NOT GM_SANITIZE)

@@ -349,6 +349,8 @@ unsigned cuDevicePrimaryCtxRetain(struct CUctx_st **context, int device)
     unsigned code = fake.sticky[device];
     if (code == 0 && contexts[device].users == 0 && fake_card_file("busy", device, NULL))
         code = GM_CUDA_ERROR_DEVICE_UNAVAILABLE;
+    if (code == 0 && fake_card_file("stale", device, NULL))
+        code = GM_CUDA_ERROR_UNKNOWN;
     if (code == 0) {
         contexts[device].device = device;
         contexts[device].users++;

@@ -36,6 +36,7 @@
    of PCI addresses, so of two cards Fake 0 is cuda:1, and Fake 1 is cuda:0. The test writes:
    - busy.N: while it exists, the card gives no new context, with CUDA_ERROR_DEVICE_UNAVAILABLE, as
      one in exclusive mode does while another process holds it
+   - stale.N: while it exists, a context fails with CUDA_ERROR_UNKNOWN, as after a suspend
    - mute.N: while it exists, the card cannot even be asked for its properties
    - fail.N: the first kernel that finds it ends in GM_FAKE_CUDA_FAIL_CODE, on this card alone
    - occupied.N: the bytes that others use, in place of GM_FAKE_CUDA_OCCUPIED; replace it with mv

@@ -5,6 +5,7 @@
 #include "backends/cuda/api/api_lt.h"
 #include "backends/cuda/api/api_nvml.h"
 #include "backends/cuda/library.h"
+#include "base/linux_only.h"
 #include "base/os/library.h"
 
 #define DRIVER_NAME      GM_LIBRARY_NAME("libcuda.so.1", "nvcuda.dll")
@@ -19,6 +20,8 @@ static const char *const NVML_NAMES[] = {GM_LIBRARY_NAME("libnvidia-ml.so.1", "n
 const char *gm_cuda_code_name(const struct gm_cuda_driver *driver, unsigned code)
 {
     const char *name = NULL;
+    if (code == GM_CUDA_ERROR_UNKNOWN && !gm_system_is_windows())
+        return "CUDA_ERROR_UNKNOWN (after a suspend, stop all CUDA programs and reload nvidia_uvm)";
     if (driver->cuGetErrorName(code, &name) != GM_CUDA_SUCCESS || name == NULL)
         return "an unknown error";
     return name;

@@ -101,7 +101,7 @@ struct gm_cuda_driver {
    GM_UNAVAILABLE: it is there and does not work, and the text says what it said. */
 enum gm_status gm_cuda_driver_load(struct gm_cuda_driver *driver, struct gm_error *err) GM_MUST_USE;
 
-/* "CUDA_ERROR_OUT_OF_MEMORY"; never NULL. */
+/* "CUDA_ERROR_OUT_OF_MEMORY", with the remedy where the name tells nothing; never NULL. */
 const char *gm_cuda_code_name(const struct gm_cuda_driver *driver, unsigned code);
 
 #endif

@@ -15,6 +15,11 @@ void gm_thread_priority_idle(void)
     (void)sched_setscheduler(0, SCHED_IDLE, &(struct sched_param){0});
 }
 
+void gm_thread_priority_restore(pthread_t thread)
+{
+    (void)pthread_setschedparam(thread, SCHED_OTHER, &(struct sched_param){0});
+}
+
 /* ---- locales ---- */
 
 struct gm_locale *gm_locale_c_new(void)

@@ -70,6 +70,12 @@ struct gm_power *gm_power_open(const char *reason, void (*heard)(void *ctx, enum
     /* A higher shutdown level makes Windows notify the worker before the tray program, whose exit
        would kill the worker. */
     (void)SetProcessShutdownParameters(0x300, 0);
+    /* Windows would otherwise confine a process without a visible window to its slowest cores. */
+    PROCESS_POWER_THROTTLING_STATE throttling = {
+        .Version = PROCESS_POWER_THROTTLING_CURRENT_VERSION,
+        .ControlMask = PROCESS_POWER_THROTTLING_EXECUTION_SPEED};
+    (void)SetProcessInformation(GetCurrentProcess(), ProcessPowerThrottling, &throttling,
+                                sizeof throttling);
     return power;
 }
 
@@ -85,14 +91,21 @@ void gm_power_close(struct gm_power *power)
     gm_mem_free(power);
 }
 
+static bool request_set(const struct gm_power *power, POWER_REQUEST_TYPE type, bool wanted)
+{
+    return wanted ? PowerSetRequest(power->request, type) : PowerClearRequest(power->request, type);
+}
+
 /* Power requests are reference-counted, so each call is made only when the state changes. */
 bool gm_power_inhibit(struct gm_power *power, bool holds, bool blocks_sleep)
 {
     if (holds != power->holds && PostMessageW(power->window.hwnd, MESSAGE_HOLD, holds, 0))
         power->holds = holds;
     if (blocks_sleep != power->blocks_sleep &&
-        (blocks_sleep ? PowerSetRequest(power->request, PowerRequestSystemRequired)
-                      : PowerClearRequest(power->request, PowerRequestSystemRequired)))
+        request_set(power, PowerRequestSystemRequired, blocks_sleep)) {
+        /* Without this, Modern Standby freezes the process when the screen goes dark. */
+        (void)request_set(power, PowerRequestExecutionRequired, blocks_sleep);
         power->blocks_sleep = blocks_sleep;
+    }
     return blocks_sleep == power->blocks_sleep;
 }

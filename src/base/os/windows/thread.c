@@ -9,6 +9,11 @@ void gm_thread_priority_idle(void)
     (void)SetThreadPriority(GetCurrentThread(), THREAD_PRIORITY_IDLE);
 }
 
+void gm_thread_priority_restore(pthread_t thread)
+{
+    (void)SetThreadPriority(pthread_gethandle(thread), THREAD_PRIORITY_NORMAL);
+}
+
 /* ---- locales ---- */
 
 /* On Windows the library is only ever embedded in our own program, which stays in the C locale. So
