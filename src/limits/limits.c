@@ -349,9 +349,11 @@ static bool work_is_near(const struct gm_limits_state *state,
    nothing wakes it for the next task, so it is also kept awake while work is near. */
 static bool should_keep_machine_awake(struct gm_limits_state *state,
                                       const struct gm_limits_readings *readings,
-                                      enum gm_limits_word word)
+                                      const struct gm_limits_order *order)
 {
-    if (readings->leased_ms != 0 || word != GM_LIMITS_WORK || state->asking_ms == 0)
+    /* A break for heat may never end, so it counts as time without a task. */
+    const bool waits = order->word != GM_LIMITS_WORK && order->cause != GM_LIMITS_FOR_BREAK;
+    if (readings->leased_ms != 0 || waits || state->asking_ms == 0)
         state->asking_ms = readings->now_ms;
     const bool expects =
         readings->now_ms - state->asking_ms < AWAKE_WORKLESS_MS && work_is_near(state, readings);
@@ -414,5 +416,5 @@ void gm_limits_evaluate(struct gm_limits_state *state, const struct gm_limits_ev
     }
     out->failed = out->why[0] == '\0' && readings->failure[0] != '\0';
     reason_set_once(out->why, "%s", readings->failure);
-    out->awake = should_keep_machine_awake(state, readings, out->word);
+    out->awake = should_keep_machine_awake(state, readings, out);
 }

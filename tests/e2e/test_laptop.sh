@@ -37,6 +37,7 @@ prices() { # DEVICES OPTION...
     [ "$priced" = "$devices" ] || fail "price $* has taken $priced"
 }
 card_is_open() { [ -e "$dir/context.0.$(pid_of service)" ]; }
+service_has_ended() { ! service_do is-active >/dev/null; }
 
 # ---- Which devices the verbs take ----
 
@@ -58,7 +59,7 @@ expect 0 'these cases have passed' selftest --report "$dir/report.json" --only r
 grep -A 2 ruled_out "$dir/report.json" | grep -q Iris || fail "the report does not list the integrated GPU"
 
 start plain worker --join "$line" --dir "$dir/plain"
-until_true holds plain '[slot["device"] for slot in slots] == ["cuda:0"]'
+until_true holds plain '[slot["label"] for slot in slots] == ["cuda:0"]'
 finish TERM plain
 ! grep 'stays idle' "$dir/plain.log" || fail "the worker says that it does not lend the card"
 say "ok: price, selftest and worker take the card"
@@ -73,7 +74,7 @@ laptop_idle 60
 until_true laptop_is_kept_awake
 ! card_is_open || fail "the card is open before five idle minutes"
 laptop_idle "$laptop_sleep_s"
-until_true holds pc '[slot["device"] for slot in slots] == ["cuda:0"] and slots[0]["activity"] == "idle"'
+until_true holds pc '[slot["label"] for slot in slots] == ["cuda:0"] and slots[0]["activity"] == "idle"'
 until_true inhibitors_are "block delay"
 say "ok: the machine stays awake for its first task"
 
@@ -84,22 +85,24 @@ until_true inhibitors_are ""
 : >"$dir/stale.0"
 logind_wake
 until_true grep -q 'reload nvidia_uvm.*restart the worker' "$dir/service.log"
-until_true sh -c "! grep -qv ') Z ' /proc/$(pid_of service)/stat"
+until_true service_has_ended
 rm "$dir/stale.0"
 GM_FAKE_CUDA_INIT_CODE=999 expect 0 'reload nvidia_uvm' devices --no-test
 say "ok: the card is closed for a sleep, and the worker lets go of a driver that it has broken"
 
 # ---- Long commands ----
 
+is_awake_for_long() {
+    runs long || fail "the command ended before the machine was kept awake"
+    laptop_is_kept_awake
+}
 stays_awake_for() { # ARGUMENT...
     until_true inhibitors_are ""
     start long "$@"
-    until_true sh -c "! kill -0 $(pid_of long) || systemd-inhibit --list | grep -q 'Gradmill .* block'"
-    runs long || fail "$1 ended before the machine was kept awake"
+    until_true is_awake_for_long
     finish KILL long
 }
-machine_needs systemd-inhibit
-job_write job 100000000 1 0
+job_write job 10000000 1 0
 stays_awake_for train "$dir/job.json" --out "$dir/model" --threads 1
 stays_awake_for selftest --for 1h --device cpu --threads 1 --memory 64MiB
 say "ok: train and selftest keep the machine awake"

@@ -429,6 +429,10 @@ Test(limits, the_machine_stays_awake_on_mains_until_an_hour_has_passed_without_a
     cr_assert(is_awake_after(&day, 60 * MINUTE_MS - 1));
     cr_assert(!is_awake_after(&day, 1));
 
+    day = fixture_new((struct gm_limits){.temperature_mc = 30000});
+    cr_assert(is_awake_after(&day, 1) && is_awake_after(&day, 5 * MINUTE_MS));
+    cr_assert(!is_awake_after(&day, 55 * MINUTE_MS));
+
     day = fixture_new((struct gm_limits){.allows_sleep = true});
     day.readings.leased_ms = 1;
     cr_assert(!is_awake_after(&day, 1));
