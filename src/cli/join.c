@@ -10,6 +10,7 @@
 #include "cli/call.h"
 #include "cli/fields.h"
 #include "cli/verb.h"
+#include "service/key.h"
 
 const char *gm_join_line_read(const struct gm_args *args, size_t first,
                               char line[static GM_JOIN_LINE_SIZE])
@@ -32,9 +33,8 @@ static void row_print(const char *label, const gradmill_record *joined, const ch
 
 static enum gm_status join_show(struct gm_cli_call *call)
 {
-    char line[GM_JOIN_LINE_SIZE];
-    GM_TRY(gm_cli_status(
-        call, gradmill_join(call->context, gm_join_line_read(call->args, 0, line), call->options)));
+    char folder[GM_PATH_MAX];
+    GM_TRY(gm_cli_status(call, gradmill_join(call->context, call->ctx, call->options)));
     const gradmill_record *joined = gradmill_context_result(call->context);
     const char *refusal = gradmill_record_text(joined, "refusal");
     if (gm_args_has(call->args, "--json")) {
@@ -52,12 +52,22 @@ static enum gm_status join_show(struct gm_cli_call *call)
     if (refusal[0] != '\0')
         gm_plain_print(stderr, "gradmill join: %s\n", refusal);
     (void)printf("Other verbs now use this broker and this key.\n");
+    if (strstr(gradmill_record_text(joined, "roles"), "worker") != NULL &&
+        !gm_service_folder_find(folder))
+        (void)printf("Nothing is lent yet. To lend this machine, run: gradmill service install\n");
     return GM_OK;
 }
 
 static enum gm_status join_run(const struct gm_args *args, struct gm_error *err)
 {
-    return gm_cli_call_run(&(struct gm_cli_call){.args = args}, gm_join_options, join_show, err);
+    char line[GM_JOIN_LINE_SIZE];
+    struct gm_args completed = *args;
+    struct gm_config service;
+    if (gm_service_key_find(gm_join_line_read(args, 0, line), &service) &&
+        !gm_args_has(args, "--key"))
+        GM_TRY(gm_args_default(&completed, "--key", service.key, err));
+    return gm_cli_call_run(&(struct gm_cli_call){.args = &completed, .ctx = line}, gm_join_options,
+                           join_show, err);
 }
 
 static const struct gm_option join_options[] = {

@@ -8,25 +8,20 @@
 
 #include "base/buf_print.h"
 #include "base/file.h"
+#include "base/json/json_get.h"
 #include "base/mem.h"
 #include "base/os/clock.h"
 #include "base/plain_text.h"
 #include "base/text.h"
+#include "buyer/job_json.h"
 #include "call/json.h"
 #include "limits/server/numbers_file.h"
+#include "provider/condition.h"
+#include "provider/day.h"
 #include "provider/slots_view.h"
 #include "service/place.h"
 
 enum { DECLINED_SHOWN_MS = 3600000, ALL_DEVICES = GM_SLOTS_MAX };
-
-/* Returns the worker's state as one word for scripts, while `order->why` explains it to people. */
-static const char *state_name(const struct gm_limits_order *order)
-{
-    return order->end                      ? "finishing"
-           : order->word == GM_LIMITS_WORK ? (order->still || order->failed ? "resting" : "working")
-           : order->word == GM_LIMITS_LAST || order->word == GM_LIMITS_GONE ? "waiting"
-                                                                            : "suspended";
-}
 
 /* The connection reports its trouble here directly, since a request would fail only after many
    seconds. */
@@ -125,15 +120,6 @@ static json_t *problem_text_json(struct gm_lending *lending)
     return gm_json_text(text, strlen(text));
 }
 
-static bool all_devices_are_backing_off(struct gm_owner *owner)
-{
-    struct gm_runner_look look;
-    bool rested = gm_lending_runner_snapshot(owner->lending, &look);
-    for (uint32_t i = 0; rested && i < owner->slot_count; i++)
-        rested = look.rested[i];
-    return rested;
-}
-
 static void paused_until_field_add(json_t *object, uint64_t end_s)
 {
     if (end_s != 0 && end_s != UINT64_MAX)
@@ -154,44 +140,69 @@ static void paused_until_fields_add(struct gm_keeper *keeper, json_t *view)
     paused_until_field_add(view, first_s);
 }
 
-/* Returns the name of the worker's state. `order` gets the monitor's current decision, with a
-   reason added if it has none. */
-static const char *state_read(struct gm_owner *owner, struct gm_limits_order *order)
+/* Writes why the broker's price is too low for a device, if it is. */
+static void underpaid_explain(struct gm_owner *owner, uint32_t device, const char *currency,
+                              char out[static GM_CONDITION_WHY_SIZE])
 {
-    gm_keeper_order_get(owner->lending->keeper, order);
-    if (order->why[0] == '\0' && gm_lending_broker_wait_ms(owner->lending) > 0)
-        (void)snprintf(order->why, sizeof order->why,
-                       "waits for the broker, to redeem its invitation");
-    if (order->why[0] == '\0' && all_devices_are_backing_off(owner)) {
-        order->still = true;
-        (void)snprintf(order->why, sizeof order->why, "its work keeps failing");
-    }
-    return gm_lending_has_ended(owner->lending) ? "ended" : state_name(order);
+    struct gm_energy *energy = owner->lending->energy;
+    json_t *costs = energy != NULL ? gm_energy_device_json(energy, device, currency) : NULL;
+    uint64_t price;
+    (void)snprintf(out, GM_CONDITION_WHY_SIZE, "%s", gm_json_text_get(costs, "why"));
+    json_decref(costs);
+    if (gm_earnings_feed_price_get(owner->feed, &price) && price < owner->price_min)
+        (void)snprintf(out, GM_CONDITION_WHY_SIZE,
+                       "the broker pays %s per TFLOPS-hour, and --min-price is %s",
+                       GM_MONEY(price, currency), GM_MONEY(owner->price_min, currency));
+}
+
+static struct gm_owner_state state_read(struct gm_owner *owner, const char *currency,
+                                        struct gm_state_facts *facts)
+{
+    struct gm_lending *lending = owner->lending;
+    gm_keeper_order_get(lending->keeper, &facts->order);
+    facts->device_count = gm_lending_runner_snapshot(lending, &facts->look) ? owner->slot_count : 0;
+    facts->ended = gm_lending_has_ended(lending);
+    facts->redeems = gm_lending_broker_wait_ms(lending) > 0;
+    for (uint32_t i = 0; i < facts->device_count; i++)
+        underpaid_explain(owner, i, currency, facts->underpaid[i]);
+    (void)pthread_mutex_lock(&owner->lock);
+    memcpy(facts->unreachable, owner->unreachable, sizeof facts->unreachable);
+    (void)pthread_mutex_unlock(&owner->lock);
+    return gm_owner_state_find(facts);
+}
+
+static const char *second_tick(void *ctx)
+{
+    struct gm_owner *owner = ctx;
+    struct gm_state_facts facts;
+    const struct gm_owner_state state = state_read(owner, NULL, &facts);
+    gm_earnings_feed_terms_watch(owner->feed, facts.unreachable[0] == '\0');
+    return state.reason;
 }
 
 json_t *gm_owner_status_json(struct gm_owner *owner, bool fresh)
 {
-    struct gm_limits_order order;
+    struct gm_state_facts facts;
     char hex[GM_KEY_HEX_SIZE];
     json_t *earnings = gm_earnings_feed_json(owner->feed, fresh);
     const char *total = json_string_value(json_object_get(earnings, "total"));
-    const char *state = state_read(owner, &order);
     const char *currency = json_string_value(json_object_get(earnings, "currency"));
+    const struct gm_owner_state state = state_read(owner, currency, &facts);
     json_t *view = json_pack("{s:s, s:s, s:o, s:I, s:i, s:i, s:s, s:o, s:o, s:o, s:o}", "worker",
-                             gm_key_public_hex(hex, owner->key), "state", state, "why",
-                             gm_json_text(order.why, strlen(order.why)), "seconds",
+                             gm_key_public_hex(hex, owner->key), "state", state.word, "why",
+                             gm_json_text(state.why, strlen(state.why)), "seconds",
                              (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000),
                              "accepted", 0, "operations", 0, "credits", total != NULL ? total : "0",
-                             "slots", gm_owner_slots_view(owner, &order, currency), "traffic",
+                             "slots", gm_owner_slots_view(owner, &facts.order, currency), "traffic",
                              traffic_view(owner->lending), "earnings", earnings, "trouble",
                              problem_text_json(owner->lending));
     json_t *warnings = warnings_view(owner, false);
-    (void)pthread_mutex_lock(&owner->lock);
-    if (owner->unreachable[0] != '\0')
-        (void)json_array_append_new(warnings,
-                                    gm_json_text(owner->unreachable, strlen(owner->unreachable)));
-    (void)pthread_mutex_unlock(&owner->lock);
-    (void)json_object_set_new(view, "warnings", warnings);
+    if (facts.unreachable[0] != '\0')
+        (void)json_array_append_new(warnings, gm_text_json(facts.unreachable));
+    (void)json_object_update_new(view, json_pack("{s:o, s:b, s:o, s:o}", "warnings", warnings,
+                                                 "may_work", state.may_work, "notices",
+                                                 gm_earnings_feed_notices_json(owner->feed),
+                                                 "devices", gm_text_json(owner->devices_asked)));
     paused_until_fields_add(owner->lending->keeper, view);
     gm_tally_totals_json_add(&owner->tally, view);
     return view;
@@ -200,7 +211,7 @@ json_t *gm_owner_status_json(struct gm_owner *owner, bool fresh)
 static void tray_line_add(void *lines, const char *name, const char *text)
 {
     char line[GM_ERROR_TEXT_SIZE];
-    if (strcmp(name, "fee") == 0 || strcmp(name, "escrow") == 0 || text[0] == '\0')
+    if ((name[0] != '\0' && gm_text_word_find("fee escrow price", name) != NULL) || text[0] == '\0')
         return;
     (void)snprintf(line, sizeof line, "%s%s%s", name, name[0] != '\0' ? ": " : "", text);
     (void)json_array_append_new(lines, gm_json_text(line, strlen(line)));
@@ -210,25 +221,26 @@ static void tray_line_add(void *lines, const char *name, const char *text)
    wakes no GPU to read its sensors, and seldom asks the broker. */
 static json_t *tray_status_json(struct gm_owner *owner)
 {
-    struct gm_limits_order order;
-    struct gm_runner_look look;
-    const char *state = state_read(owner, &order);
+    struct gm_state_facts facts;
     json_t *lines = json_array(), *earnings = gm_earnings_feed_cached_json(owner->feed);
-    gm_earnings_rows_emit(earnings, tray_line_add, lines);
-    if (json_is_true(json_object_get(earnings, "free")))
+    const struct gm_owner_state state =
+        state_read(owner, gm_json_text_get(earnings, "currency"), &facts);
+    gm_earnings_feed_rows_emit(earnings, tray_line_add, lines);
+    if (gm_json_flag_get(earnings, "free"))
         tray_line_add(lines, "earned", "nothing, because this broker's tasks are unpaid");
     json_decref(earnings);
-    (void)gm_lending_runner_snapshot(owner->lending, &look);
-    tray_line_add(lines, "trouble", look.failure);
-    tray_line_add(lines, "warning", look.warning);
-    (void)pthread_mutex_lock(&owner->lock);
-    const bool troubled = look.failure[0] != '\0' || owner->unreachable[0] != '\0';
-    tray_line_add(lines, "trouble", owner->unreachable);
-    (void)pthread_mutex_unlock(&owner->lock);
-    return json_pack("{s:s, s:o, s:b, s:b, s:o}", "state", state, "why",
-                     gm_json_text(order.why, strlen(order.why)), "paused",
-                     gm_keeper_pause_end_s(owner->lending->keeper, 0) != 0, "troubled", troubled,
-                     "lines", lines);
+    tray_line_add(lines, "trouble", facts.look.failure);
+    tray_line_add(lines, "warning", facts.look.warning);
+    if (strncmp(state.why, facts.unreachable, sizeof state.why - 1) != 0)
+        tray_line_add(lines, "trouble", facts.unreachable);
+    json_t *day = gm_tally_day_json(&owner->tally);
+    gm_day_row_emit(day, tray_line_add, lines);
+    json_decref(day);
+    return json_pack("{s:s, s:o, s:b, s:b, s:o, s:o}", "state", state.word, "why",
+                     gm_text_json(state.why), "paused",
+                     gm_keeper_pause_end_s(owner->lending->keeper, 0) != 0, "troubled",
+                     facts.look.failure[0] != '\0' || facts.unreachable[0] != '\0', "lines", lines,
+                     "notices", gm_earnings_feed_notices_json(owner->feed));
 }
 
 /* ---- commands ---- */
@@ -456,7 +468,9 @@ void gm_owner_start(struct gm_owner *owner, const char *folder)
                                      .log = owner->log,
                                      .folder = folder,
                                      .key = owner->key,
-                                     .broker = &owner->feed->market.broker};
+                                     .broker = &owner->feed->market.broker,
+                                     .tick = second_tick,
+                                     .tick_ctx = owner};
     gm_tally_start(&owner->tally);
 }
 
@@ -464,7 +478,7 @@ enum gm_status gm_owner_socket_open(struct gm_owner *owner, const char *folder,
                                     struct gm_error *err)
 {
     const char *runtime = getenv("RUNTIME_DIRECTORY");
-    const bool service = runtime != NULL && strcmp(runtime, GM_OWNER_SERVICE_FOLDER) == 0;
+    const bool service = runtime != NULL && strcmp(runtime, GM_SERVICE_RUNTIME_FOLDER) == 0;
     return gm_control_open(service ? runtime : folder, service, control_request_answer, owner,
                            &owner->control, err);
 }

@@ -10,10 +10,6 @@
 #include "provider/tally.h"
 #include "trust/key.h"
 
-/* A worker that runs as a service has its control socket here, for local users in the service's
-   group. */
-#define GM_OWNER_SERVICE_FOLDER "/run/gradmill"
-
 struct gm_owner {
     struct gm_control *control; /* the control socket, or NULL if there is none */
     struct gm_lending *lending;
@@ -22,7 +18,8 @@ struct gm_owner {
     const struct gm_log *log;
     const char *folder; /* Files in this folder preserve pauses across restarts. */
     const struct gm_key_public *key;
-    uint64_t start_ns;
+    const char *devices_asked; /* the value of --device, or "" */
+    uint64_t price_min, start_ns;
     pthread_mutex_t lock; /* guards `unreachable` */
     /* why the broker is unreachable, or "" if it is reachable */
     char unreachable[GM_WORKER_HINDRANCE_SIZE];
@@ -35,8 +32,8 @@ struct gm_owner {
 };
 
 /* Restores a pause that was saved in `folder`, and starts the tally of work and pay, which
-   gm_owner_close stops. `folder` is not copied. The caller has set `lending`, `feed`, `log`, `key`
-   and `lock`. */
+   gm_owner_close stops. `folder` is not copied. The caller has set `lending`, `feed`, `log`, `key`,
+   `devices_asked`, `price_min` and `lock`. */
 void gm_owner_start(struct gm_owner *owner, const char *folder);
 /* Opens the control socket in `folder`, or in systemd's runtime directory if the worker is a
    service. */

@@ -7,6 +7,8 @@
 
 #include "base/buf_print.h"
 #include "base/json/json_get.h"
+#include "billing/notices.h"
+#include "provider/day.h"
 #include "web/page.h"
 
 static long long json_integer_field(const json_t *view, const char *name)
@@ -31,6 +33,8 @@ static void page_write(const json_t *view, struct gm_buf *out)
     const json_t *warnings = json_object_get(view, "warnings");
     for (size_t i = 0; i < json_array_size(warnings); i++)
         row_print(out, "warning", json_string_value(json_array_get(warnings, i)));
+    gm_notices_rows_emit(json_object_get(view, "notices"), row_print, out);
+    gm_day_row_emit(json_object_get(view, "day"), row_print, out);
     for (size_t i = 0; i < json_array_size(slots); i++) {
         const json_t *slot = json_array_get(slots, i);
         gm_buf_print(out, "slot %lld  %s: %s%s%s\n", json_integer_field(slot, "slot"),
@@ -39,7 +43,7 @@ static void page_write(const json_t *view, struct gm_buf *out)
                      gm_json_text_get(slot, "why"));
     }
     gm_buf_print(out, "\n%lld tasks accepted\n", json_integer_field(view, "accepted"));
-    gm_earnings_rows_emit(json_object_get(view, "earnings"), row_print, out);
+    gm_earnings_feed_rows_emit(json_object_get(view, "earnings"), row_print, out);
     gm_tally_table_rows_emit(view, row_print, out);
 }
 
@@ -119,8 +123,7 @@ static void metrics_write(const json_t *view, struct gm_buf *out)
 {
     static const struct metric working = {"working", "gauge", NULL, NULL,
                                           "1 while the worker may take tasks."};
-    metric_write(out, &working,
-                 strcmp(gm_json_text_get(view, "state"), "working") == 0 ? "1" : "0");
+    metric_write(out, &working, gm_json_flag_get(view, "may_work") ? "1" : "0");
     static const struct metric warnings = {"warnings", "gauge", NULL, NULL,
                                            "The number of warnings that gradmill top shows."};
     char number[32];

@@ -15,6 +15,7 @@
 #include "model/local_weights.h"
 #include "provider/calls.h"
 #include "provider/state.h"
+#include "service/find.h"
 
 enum { TELL_FIRST_S = 60, TELL_MOST_S = 3600, ALIVE_MS = 1000, AWAIT_MS = 100 };
 /* The test of pinned host memory tries only this much. Drivers that limit pinning fail well below
@@ -387,6 +388,7 @@ static void *work_main(void *arg)
     gm_lending_end(&worker->lending);
     if (run->runner != NULL)
         accepted_work_log(run, &worker->owner.tally.work);
+    gm_service_end_note(worker->owner.folder, exit_reason(run));
     gm_runner_farewell(&worker->config, exit_reason(run));
     gm_runner_free(run->runner);
     gm_presence_free(run->presence);

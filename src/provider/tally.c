@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "buyer/job_json.h"
 #include "job/cost.h"
+#include "provider/day.h"
 #include "trust/cbor/cbor.h"
 #include "trust/token/attestation.h"
 #include "trust/token/token_lease.h"
@@ -343,21 +344,16 @@ static char *state_text(struct gm_tally *tally)
     return json_dumps(tally->state, JSON_COMPACT);
 }
 
-/* Writes `text` to tally.json and takes ownership of it. The write is skipped if it equals *saved,
-   so that an idle worker lets the disk sleep. */
-static void state_save(const struct gm_tally *tally, char *text, char **saved)
+/* Writes `text` to tally.json and takes ownership of it. */
+static void state_save(const struct gm_tally *tally, char *text)
 {
     char path[GM_PATH_MAX];
     struct gm_error err;
-    if (text == NULL || tally->foreign || (*saved != NULL && strcmp(text, *saved) == 0)) {
-        free(text);
-        return;
-    }
-    if (gm_file_write(state_path(tally, path), 0644,
+    if (text != NULL && !tally->foreign &&
+        gm_file_write(state_path(tally, path), 0644,
                       (struct gm_bytes){(const uint8_t *)text, strlen(text)}, &err) != GM_OK)
         gm_log(tally->log, GM_LOG_WARN, "this machine's counts cannot be saved: %s", err.text);
-    free(*saved);
-    *saved = text;
+    free(text);
 }
 
 /* The runner asks for the verdicts of the leases listed in receipts/unsettled, but writes that file
@@ -396,14 +392,14 @@ static void unsettled_leases_restore(struct gm_tally *tally)
 static void *tally_main(void *arg)
 {
     struct gm_tally *tally = arg;
-    char *saved = NULL;
-    uint64_t due_ms = 0;
+    uint64_t due_ms = 0, ticked_ms = gm_clock_monotonic_ms();
     for (bool closing = false, behind = true; !closing;) {
         struct timespec until;
         uint64_t price, fee_ppm;
         if (tally->lending->energy != NULL &&
             gm_earnings_feed_price_and_fee(tally->feed, &price, &fee_ppm))
             gm_energy_price_and_fee_set(tally->lending->energy, price, fee_ppm);
+        const char *reason = tally->tick(tally->tick_ctx);
         gm_clock_deadline(&until, behind ? BEHIND_MS : LOOK_MS);
         (void)pthread_mutex_lock(&tally->lock);
         if (!tally->closing)
@@ -411,12 +407,13 @@ static void *tally_main(void *arg)
         closing = tally->closing;
         behind = counts_update(tally);
         const uint64_t now_ms = gm_clock_monotonic_ns() / 1000000;
+        gm_day_time_add(state_object(tally, "day"), reason, now_ms - ticked_ms, gm_clock_unix_s());
+        ticked_ms = now_ms;
         char *text = closing || now_ms >= due_ms ? state_text(tally) : NULL;
         (void)pthread_mutex_unlock(&tally->lock);
         due_ms = text != NULL ? now_ms + SAVE_MS : due_ms;
-        state_save(tally, text, &saved);
+        state_save(tally, text);
     }
-    free(saved);
     return NULL;
 }
 
@@ -462,6 +459,16 @@ void gm_tally_stop(struct gm_tally *tally)
 
 /* ---- status reports ---- */
 
+json_t *gm_tally_day_json(struct gm_tally *tally)
+{
+    if (!tally->started)
+        return json_array();
+    (void)pthread_mutex_lock(&tally->lock);
+    json_t *day = gm_day_json(json_object_get(tally->state, "day"), gm_clock_unix_s());
+    (void)pthread_mutex_unlock(&tally->lock);
+    return day;
+}
+
 void gm_tally_totals_json_add(struct gm_tally *tally, json_t *view)
 {
     if (!tally->started)
@@ -481,6 +488,7 @@ void gm_tally_totals_json_add(struct gm_tally *tally, json_t *view)
     const uint64_t metered_nano = tally->counts[GM_TALLY_METERED];
     (void)pthread_mutex_unlock(&tally->lock);
     (void)json_object_set_new(view, "machine", machine);
+    (void)json_object_set_new(view, "day", gm_tally_day_json(tally));
     if (tally->lending->energy != NULL)
         (void)json_object_set_new(view, "energy",
                                   gm_energy_json(tally->lending->energy, metered_nano));

@@ -4,8 +4,9 @@
    The counts are a sum over the worker's receipts: a lease states the price, the attestation the
    operations, and the verdict whether they were accepted. The file "tally.json" in the worker's
    folder stores that sum, how far each file of receipts has been read, the leases that await their
-   verdict, and the energy used. A thread writes it once a minute, so a worker that is killed loses
-   a minute's record of energy and of returned leases, but none of its pay.
+   verdict, the energy used, and how the last day was spent. A thread writes it once a minute, so a
+   worker that is killed loses a minute's record of energy and of returned leases, but none of its
+   pay.
 
    The counts are for one key at one broker, and in that broker's currency. The file names both, and
    if either changes, the counts are rebuilt from the receipts of the new pair. */
@@ -36,11 +37,14 @@ struct gm_tally_work {
 typedef void gm_tally_watcher(void *ctx, const struct gm_tally_work *work);
 
 struct gm_tally {
-    struct gm_lending *lending; /* The first six fields are borrowed pointers. */
+    struct gm_lending *lending; /* The first eight fields are borrowed pointers. */
     struct gm_earnings_feed *feed;
     const struct gm_log *log;
     const char *folder;
     const struct gm_key_public *key, *broker;
+    /* This callback runs every second, without the lock, and names what the time is spent on. */
+    const char *(*tick)(void *ctx);
+    void *tick_ctx;
     uint64_t start_s; /* This process has counted since this Unix time. */
     pthread_t thread;
     bool started;
@@ -61,15 +65,17 @@ struct gm_tally {
     json_t *state; /* the content of tally.json, or NULL after gm_tally_stop */
 };
 
-/* Starts counting. The caller sets the first six fields, and zeroes the others. A failure is logged
-   and does not stop the worker, whose pay does not depend on these counts. */
+/* Starts counting. The caller sets the first eight fields, and zeroes the others. A failure is
+   logged and does not stop the worker, whose pay does not depend on these counts. */
 void gm_tally_start(struct gm_tally *tally);
 /* Calls `watcher` for each lease that is accepted from now on, until gm_tally_stop has returned. */
 void gm_tally_watch(struct gm_tally *tally, gm_tally_watcher *watcher, void *ctx);
-/* Adds this run's "accepted" and "operations", the object "machine" and, with --power-price,
+/* Adds this run's "accepted" and "operations", "day", the object "machine" and, with --power-price,
    "energy" to the status that `gradmill top` shows. Any thread may call this, also after
    gm_tally_stop. */
 void gm_tally_totals_json_add(struct gm_tally *tally, json_t *view);
+/* Returns the list of gm_day_json. Any thread may call this. */
+json_t *gm_tally_day_json(struct gm_tally *tally);
 /* Updates and saves the counts one last time. It does nothing if the tally is not running.
    Afterwards `work` may be read without the lock. */
 void gm_tally_stop(struct gm_tally *tally);

@@ -9,6 +9,7 @@
 #include "provider/calls.h"
 #include "provider/folder.h"
 #include "provider/state.h"
+#include "service/find.h"
 #include "service/key.h"
 #include "trust/random.h"
 
@@ -183,8 +184,8 @@ static enum gm_status broker_connect(gradmill_worker *worker, struct gm_error *e
     worker->keys.upload_bytes_per_s = worker->lending.caps.upload_bytes_per_s;
     worker->keys.download_bytes_per_s = worker->lending.caps.download_bytes_per_s;
     worker->keys.folder = gm_args_value(&worker->args, "--dir");
-    GM_TRY(gm_earnings_feed_start(&worker->feed, &worker->keys, err));
-    return gm_market_dial(&worker->keys, err);
+    GM_TRY(gm_market_dial(&worker->keys, err));
+    return gm_earnings_feed_start(&worker->feed, &worker->keys, &worker->log, err);
 }
 
 static void traffic_read(void *ctx, uint64_t *up_bytes, uint64_t *down_bytes)
@@ -201,6 +202,7 @@ static void traffic_read(void *ctx, uint64_t *up_bytes, uint64_t *down_bytes)
 static enum gm_status owner_controls_open(gradmill_worker *worker, struct gm_error *err)
 {
     const char *dir = gm_args_value(&worker->args, "--dir");
+    const char *device = gm_args_value(&worker->args, "--device");
     const struct gm_meter_config meter = {.caps = worker->lending.caps,
                                           .folder = dir,
                                           .log = &worker->log,
@@ -212,7 +214,10 @@ static enum gm_status owner_controls_open(gradmill_worker *worker, struct gm_err
     worker->owner.feed = &worker->feed;
     worker->owner.log = &worker->log;
     worker->owner.key = &worker->keys.key.public_key;
+    worker->owner.price_min = worker->config.price_min;
+    worker->owner.devices_asked = device != NULL ? device : "";
     gm_owner_start(&worker->owner, dir);
+    gm_service_end_note(dir, NULL);
     if (gm_worker_json_write(&worker->args, &worker->keys, err) != GM_OK)
         gm_log(&worker->log, GM_LOG_WARN, "gradmill account --dir will not work: %s", err->text);
     if (gm_owner_socket_open(&worker->owner, dir, err) != GM_OK)
@@ -268,6 +273,8 @@ enum gm_status gm_provider_open(struct gm_call *call, void *ctx, struct gm_error
                                   .take_ctx = &worker->events};
     const enum gm_status status = worker_subsystems_open(worker, call, err);
     (void)gm_events_deliver(&worker->events, call, 0);
+    if (status != GM_OK && status != GM_BUSY)
+        gm_service_end_note(gm_args_value(&call->args, "--dir"), err->text);
     if (status == GM_OK)
         *opening->out = worker;
     else

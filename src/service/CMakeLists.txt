@@ -4,8 +4,8 @@ else()
   set(system systemd.c)
 endif()
 gm_library(NAME gm_service FOLDER service
-  SOURCES access.c command.c key.c options.c place.c plan.c service.c texts.c tray_rule.c ${system}
-  DEPENDS gm_base gm_backend gm_limits_server gm_call gm_device gm_buyer gm_diagnostics)
+  SOURCES access.c command.c find.c key.c options.c place.c plan.c service.c status.c texts.c tray_rule.c ${system}
+  DEPENDS gm_base gm_backend gm_client gm_message gm_limits_server gm_call gm_device gm_buyer gm_diagnostics)
 
 # A user's service gets the same time to stop as the Debian package's, so the times are read from
 # the package's unit file, which explains them.

@@ -3,6 +3,9 @@
 #ifndef GM_SERVICE_MANAGER_H
 #define GM_SERVICE_MANAGER_H
 
+#include <stdatomic.h>
+
+#include "base/names.h"
 #include "buyer/settings.h"
 #include "device/device.h"
 #include "service/place.h"
@@ -12,6 +15,7 @@ enum { GM_SERVICE_PATHS = 6, GM_SERVICE_NEEDS_SIZE = 64 };
 struct gm_service {
     const struct gm_service_manager *manager;
     struct gm_device_notes notes; /* receives the messages for the machine's owner */
+    const atomic_bool *stop;      /* If this is set, the test under load ends. It may be NULL. */
     char program[GM_PATH_MAX];
     char env_path[GM_PATH_MAX];
     /* gm_service_settings_resolve fills in the fields from here on. `args` has the worker's
@@ -19,6 +23,9 @@ struct gm_service {
        Its values point into this struct. */
     struct gm_args args;
     struct gm_buf env;
+    struct gm_names kept; /* holds the words of the earlier installation's options */
+    bool names_devices;   /* The owner has chosen the devices, now or earlier. */
+    char policy_folder[GM_PATH_MAX];
     char needs[GM_SERVICE_NEEDS_SIZE];
     /* the names of the devices that lack a sensor which one of the owner's limits needs */
     char blind[GM_ERROR_TEXT_SIZE];

@@ -1,10 +1,13 @@
 #include "service/options.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/buf_print.h"
 #include "base/text.h"
 #include "service/texts.h"
+
+enum { NAME_SIZE = 64 };
 
 static const struct gm_option own[] = {GM_SERVICE_OPTIONS, {NULL, NULL, NULL, NULL}};
 
@@ -31,9 +34,86 @@ enum gm_status gm_service_option_set(struct gm_args *args, const char *name, con
     return value != NULL ? gm_args_default(args, name, value, err) : GM_OK;
 }
 
+/* Searches the options that --unset lists for `wanted`, or with NULL for one that cannot be unset.
+   What it finds is in `name`. */
+static bool unset_names_search(const struct gm_args *args, const char *wanted,
+                               char name[static NAME_SIZE])
+{
+    const char *list;
+    for (size_t at = 0; (list = gm_args_next(args, "--unset", &at)) != NULL;) {
+        for (; *(list += strspn(list, ", -")) != '\0'; list += strcspn(list, ", ")) {
+            (void)snprintf(name, NAME_SIZE, "--%.*s", (int)strcspn(list, ", "), list);
+            const bool is_wrong =
+                gm_option_find(args->text->options, name + 2, strlen(name + 2)) == NULL ||
+                gm_text_word_find("--dir --key --join --broker --broker-key", name) != NULL;
+            if (wanted != NULL ? strcmp(name, wanted) == 0 : is_wrong)
+                return true;
+        }
+    }
+    return false;
+}
+
+bool gm_service_option_is_unset(const struct gm_args *args, const char *name)
+{
+    char found[NAME_SIZE];
+    return unset_names_search(args, name, found);
+}
+
+/* Returns whether the owner has just decided on this option, or on its opposite. */
+static bool option_is_decided(const struct gm_args *args, const char *name)
+{
+    const char *other = strcmp(name, "--device") == 0    ? "--backend"
+                        : strcmp(name, "--backend") == 0 ? "--device"
+                                                         : name;
+    for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++) {
+        if (strcmp(name, defaults[i].name) == 0)
+            other = defaults[i].opposite;
+        else if (strcmp(name, defaults[i].opposite) == 0)
+            other = defaults[i].name;
+    }
+    return gm_args_chosen(args, name) || gm_service_option_is_unset(args, name) ||
+           gm_args_chosen(args, other) || gm_service_option_is_unset(args, other);
+}
+
+enum gm_status gm_service_options_keep(struct gm_args *args, const struct gm_names *words,
+                                       bool with_device, struct gm_error *err)
+{
+    const struct gm_args given = *args;
+    struct gm_args earlier;
+    if (gm_args_parse(&(struct gm_verb_text){.name = "service",
+                                             .usage = "install --reset",
+                                             .options = args->text->options},
+                      (int)words->count, words->names, &earlier, err) != GM_OK)
+        return gm_error_at(err, GM_USAGE, "the installed options, which --reset would drop");
+    earlier.text = args->text;
+    /* The worker does not know --no-idle and its like, so they show only by what is missing. */
+    for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++) {
+        const char *opposite = defaults[i].opposite;
+        if (!gm_args_has(&earlier, defaults[i].name) &&
+            gm_option_find(own, opposite + 2, strlen(opposite + 2)) != NULL)
+            GM_TRY(gm_args_default(&earlier, opposite, "", err));
+    }
+    for (size_t i = 0; i < earlier.repeat_count; i++) {
+        const char *name = earlier.repeats[i].name;
+        if (option_is_decided(&given, name) || strcmp(name, "--dir") == 0 ||
+            (!with_device && strcmp(name, "--device") == 0))
+            continue;
+        if (args->repeat_count == GM_ARGS_VALUES_MAX)
+            return gm_error_set(err, GM_USAGE, "more than %d options", GM_ARGS_VALUES_MAX);
+        const struct gm_option *table = args->text->options;
+        args->values[gm_option_find(table, name + 2, strlen(name + 2)) - table] =
+            earlier.repeats[i].value;
+        args->repeats[args->repeat_count++] = earlier.repeats[i];
+    }
+    return GM_OK;
+}
+
 static enum gm_status values_check(const struct gm_args *args, struct gm_error *err)
 {
     uint64_t grace_ms = 0, test_ms;
+    char name[NAME_SIZE];
+    if (unset_names_search(args, NULL, name))
+        return gm_error_set(err, GM_USAGE, "--unset: %s is no option that can be unset", name);
     for (size_t i = 0; i < args->repeat_count; i++) {
         if (strcmp(args->repeats[i].name, "--join") != 0 &&
             !gm_service_text_is_printable(args->repeats[i].value))
@@ -88,54 +168,4 @@ void gm_service_options_write(struct gm_buf *out, const struct gm_args *args, bo
             word(out, args->repeats[i].value);
         }
     }
-}
-
-/* Returns the length of the option at `at` together with its value. */
-static size_t option_length(const char *at)
-{
-    size_t length = 0;
-    for (bool quoted = false; at[length] != '\0' && (quoted || strncmp(at + length, " --", 3) != 0);
-         length++) {
-        if (at[length] == '\\' && at[length + 1] != '\0')
-            length++;
-        else if (at[length] == '"')
-            quoted = !quoted;
-    }
-    return length;
-}
-
-static const char *option_next(const char *at)
-{
-    at += option_length(at);
-    return at + (*at == ' ');
-}
-
-/* Returns whether `options` contains exactly this option with its value or, with `any_value`, an
-   option of this name. */
-static bool options_have(const char *options, const char *option, size_t length, bool any_value)
-{
-    for (const char *at = options; *at != '\0'; at = option_next(at)) {
-        if ((any_value ? strcspn(at, " =") : option_length(at)) == length &&
-            strncmp(at, option, length) == 0)
-            return true;
-    }
-    return false;
-}
-
-bool gm_service_dropped_options_append(struct gm_buf *out, const char *earlier, const char *now)
-{
-    const size_t start = out->size_bytes;
-    for (const char *at = earlier; *at != '\0'; at = option_next(at)) {
-        if (strncmp(at, "--dir ", strlen("--dir ")) != 0 &&
-            !options_have(now, at, option_length(at), false))
-            gm_buf_print(out, " %.*s", (int)option_length(at), at);
-    }
-    for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++) {
-        const char *name = defaults[i].name, *opposite = defaults[i].opposite;
-        if (options_have(now, name, strlen(name), true) &&
-            !options_have(earlier, name, strlen(name), true) &&
-            !options_have(earlier, opposite, strlen(opposite), true))
-            gm_buf_print(out, " %s", opposite);
-    }
-    return out->size_bytes > start;
 }

@@ -2,6 +2,7 @@
 #ifndef GM_SERVICE_OPTIONS_H
 #define GM_SERVICE_OPTIONS_H
 
+#include "base/names.h"
 #include "call/args.h"
 
 /* clang-format off */
@@ -11,9 +12,19 @@
      "the last installation are not tested again", "2m"},                                          \
     {"--no-idle", NULL, "work while somebody uses this machine too, instead of --idle 5m", NULL},  \
     {"--no-mains", NULL, "work on battery too, instead of --mains", NULL},                         \
-    {"--no-yield", NULL, "keep a GPU that another program uses, instead of --yield", NULL}
+    {"--no-yield", NULL, "keep a GPU that another program uses, instead of --yield", NULL},     \
+    {"--unset", "OPTION,...", "return these options to their defaults, such as schedule", NULL},   \
+    {"--reset", NULL, "keep none of the installed options", NULL},                                 \
+    {"--name", "NAME", "the name that you ask for, if the invitation has none", NULL},             \
+    {"--json", NULL, "print JSON objects, of which the last is the service's status", NULL}
 /* clang-format on */
 
+/* Returns whether --unset names the option. */
+bool gm_service_option_is_unset(const struct gm_args *args, const char *name);
+/* Adds the options in `words`, which are those of the installed service, unless `args` replaces,
+   contradicts or unsets them. The values then point into `words`. */
+enum gm_status gm_service_options_keep(struct gm_args *args, const struct gm_names *words,
+                                       bool with_device, struct gm_error *err) GM_MUST_USE;
 /* Adds the service's defaults and the options set by environment variables to `args`, so that
    `args->repeats` lists the worker's whole command line. It is pure. */
 enum gm_status gm_service_options_complete(struct gm_args *args, bool has_gpu,
@@ -26,9 +37,5 @@ enum gm_status gm_service_option_set(struct gm_args *args, const char *name, con
    set. */
 void gm_service_options_write(struct gm_buf *out, const struct gm_args *args, bool with_dir,
                               void (*word)(struct gm_buf *out, const char *word));
-/* Appends the options of `earlier` that `now` lacks or has with another value, each after a space,
-   and returns whether there are any. Both texts are values of $OPTIONS. A changed --dir does not
-   count. */
-bool gm_service_dropped_options_append(struct gm_buf *out, const char *earlier, const char *now);
 
 #endif

@@ -8,14 +8,8 @@
 #include "base/os/machine.h"
 #include "base/os/process.h"
 #include "base/text.h"
-#include "limits/server/control.h"
-#include "limits/server/whereabouts.h"
 #include "service/access.h"
 #include "service/command.h"
-#include "service/manager.h"
-
-static const char DEFAULT_FOLDER[] = "gradmill-worker";
-static const char RUNTIME_FOLDER[] = "/run/gradmill";
 
 enum gm_status gm_service_config_path(const char *name, char out[static GM_PATH_MAX],
                                       struct gm_error *err)
@@ -47,28 +41,14 @@ bool gm_service_folder_find(char out[static GM_PATH_MAX])
         return true;
     (void)snprintf(out, GM_PATH_MAX, "%s", GM_SERVICE_SYSTEM_FOLDER);
     return gm_path_exists(GM_SERVICE_SYSTEM_FOLDER "/worker.json") ||
-           gm_path_exists(RUNTIME_FOLDER);
+           gm_path_exists(GM_SERVICE_RUNTIME_FOLDER);
 }
 
-enum gm_status gm_service_control_request(const char *ask, struct gm_buf *answer,
-                                          struct gm_error *err)
+const char *gm_service_path_in(char out[static GM_PATH_MAX], const char *folder, const char *name)
 {
-    char folder[GM_PATH_MAX];
-    if (gm_control_ask(DEFAULT_FOLDER, ask, answer, err) == GM_OK)
-        return GM_OK;
-    enum gm_status status = gm_service_user_folder_find(folder)
-                                ? gm_control_ask(folder, ask, answer, err)
-                                : GM_NOT_FOUND;
-    if (status == GM_NOT_FOUND)
-        status = gm_control_ask(RUNTIME_FOLDER, ask, answer, err);
-    if (status == GM_NOT_FOUND && gm_whereabouts_exist(DEFAULT_FOLDER))
-        return gm_whereabouts_unreachable_error(DEFAULT_FOLDER, err);
-    if (status != GM_NOT_FOUND)
-        return status;
-    const char *advice = gm_service_absence_advice();
-    return gm_error_set(err, status,
-                        "no worker is running in ./gradmill-worker or as a service: %s",
-                        advice != NULL ? advice : "name its folder with --dir");
+    out[0] = '\0';
+    gm_text_append(out, GM_PATH_MAX, "%s/%s", folder, name);
+    return out;
 }
 
 enum gm_status gm_service_path_absolute(const char *path, char out[static GM_PATH_MAX],

@@ -32,6 +32,7 @@ static enum gm_status earlier_setting_reuse(struct gm_service *service, const ch
                                             struct gm_error *err)
 {
     return !gm_args_has(&service->args, name) &&
+                   !gm_service_option_is_unset(&service->args, name) &&
                    gm_service_env_get(gm_service_buf_string(&service->env), variable, room,
                                       size_bytes)
                ? gm_args_default(&service->args, name, room, err)
@@ -149,16 +150,41 @@ static enum gm_status paths_make_absolute(struct gm_service *service, struct gm_
     return GM_OK;
 }
 
-/* With --policy the service starts in the current folder, since a policy may name its programs by
-   relative paths. */
+/* A policy may name its programs by relative paths, so the service starts in the folder from which
+   --policy was given. If no release has recorded that, the policy's own folder stands in. */
+static void policy_folder_choose(struct gm_service *service, bool is_new)
+{
+    char *folder = service->policy_folder;
+    const char *policy = gm_args_value(&service->args, "--policy");
+    struct gm_error ignored;
+    if (policy == NULL)
+        return;
+    if (is_new ? gm_path_current(folder, &ignored) != GM_OK || !gm_service_text_is_printable(folder)
+               : !gm_service_env_get(gm_service_buf_string(&service->env), GM_SERVICE_POLICY_FOLDER,
+                                     folder, GM_PATH_MAX))
+        (void)snprintf(folder, GM_PATH_MAX, "%.*s", (int)(gm_path_name(policy) - policy), policy);
+}
+
 const char *gm_service_working_folder(const struct gm_service *service,
                                       char room[static GM_PATH_MAX])
 {
-    struct gm_error ignored;
-    const bool stays = gm_args_has(&service->args, "--policy") &&
-                       gm_path_current(room, &ignored) == GM_OK &&
-                       gm_service_text_is_printable(room);
-    return stays ? room : NULL;
+    memcpy(room, service->policy_folder, GM_PATH_MAX);
+    return room[0] != '\0' ? room : NULL;
+}
+
+/* The package's worker.env has options from the start, which count only once it has a broker. */
+static enum gm_status earlier_options_keep(struct gm_service *service, struct gm_error *err)
+{
+    char text[GM_SERVICE_FILE_BYTES];
+    const char *env = gm_service_buf_string(&service->env);
+    if (gm_args_has(&service->args, "--reset") ||
+        !gm_service_env_get(env, "GRADMILL_JOIN", text, sizeof text))
+        return GM_OK;
+    const bool with_device = !gm_service_env_get(env, GM_SERVICE_DEFAULT_DEVICE, text, sizeof text);
+    (void)gm_service_env_get(env, "OPTIONS", text, sizeof text);
+    if (gm_service_options_split(text, &service->kept) != GM_OK)
+        return gm_error_no_memory(err);
+    return gm_service_options_keep(&service->args, &service->kept, with_device, err);
 }
 
 enum gm_status gm_service_settings_resolve(struct gm_service *service, const struct gm_args *args,
@@ -166,11 +192,13 @@ enum gm_status gm_service_settings_resolve(struct gm_service *service, const str
 {
     if (service->manager->check != NULL)
         GM_TRY(service->manager->check(err));
-    const enum gm_status status = gm_service_env_read(service->env_path, &service->env, err);
-    if (status != GM_OK && status != GM_NOT_FOUND)
-        return status;
     service->args = *args;
+    GM_TRY(earlier_options_keep(service, err));
     GM_TRY(broker_choose(service, line, err));
+    service->names_devices =
+        gm_args_has(&service->args, "--device") || gm_args_has(&service->args, "--backend");
     GM_TRY(gm_service_options_complete(&service->args, machine_has_gpu(), err));
-    return paths_make_absolute(service, err);
+    GM_TRY(paths_make_absolute(service, err));
+    policy_folder_choose(service, gm_args_has(args, "--policy"));
+    return GM_OK;
 }

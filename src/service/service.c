@@ -15,6 +15,7 @@
 #include "limits/server/keeper.h"
 #include "service/command.h"
 #include "service/options.h"
+#include "service/status.h"
 #include "service/texts.h"
 
 /* These environment variables are copied into worker.env, since a service inherits none of them.
@@ -79,12 +80,14 @@ enum gm_status gm_service_open(struct gm_service *service, const char *called,
         !gm_service_text_is_printable(service->env_path))
         return gm_error_set(err, GM_USAGE, "a service cannot take the path of %s or of %s",
                             service->program, service->env_path);
-    return GM_OK;
+    const enum gm_status status = gm_service_env_read(service->env_path, &service->env, err);
+    return status == GM_NOT_FOUND ? GM_OK : status;
 }
 
 void gm_service_close(struct gm_service *service)
 {
     gm_buf_fini(&service->env);
+    gm_names_fini(&service->kept);
 }
 
 bool gm_service_is_running(const struct gm_service *service)
@@ -94,13 +97,14 @@ bool gm_service_is_running(const struct gm_service *service)
 
 /* ---- the test under load ---- */
 
-static bool never_stop(void *ctx, const struct gm_load_subject *subject)
+static bool stop_is_asked(void *ctx, const struct gm_load_subject *subject)
 {
-    (void)ctx, (void)subject;
-    return false;
+    const struct gm_service *service = ctx;
+    (void)subject;
+    return service->stop != NULL && atomic_load(service->stop);
 }
 
-static enum gm_status load_test_run(const struct gm_service *service, struct gm_devices *devices,
+static enum gm_status load_test_run(struct gm_service *service, struct gm_devices *devices,
                                     uint64_t for_ms, struct gm_error *err)
 {
     struct gm_load_subject subjects[GM_DEVICES_MAX];
@@ -114,7 +118,7 @@ static enum gm_status load_test_run(const struct gm_service *service, struct gm_
         "and its escrow.",
         gm_args_value(&service->args, "--test-for"));
     const enum gm_status status = gm_load_test(subjects, devices->count, for_ms,
-                                               (struct gm_load_calls){never_stop, NULL}, err);
+                                               (struct gm_load_calls){stop_is_asked, service}, err);
     for (uint32_t i = 0; i < devices->count; i++) {
         gm_load_test_result_text(&subjects[i], text);
         gm_device_message_log(service->notes, "  %s", text);
@@ -125,7 +129,7 @@ static enum gm_status load_test_run(const struct gm_service *service, struct gm_
 /* Runs the load test unless these devices have passed it before. The file `tested` has a line for
    each device that passed the last test, which includes its driver, so a new driver is tested
    again. */
-static enum gm_status devices_test(const struct gm_service *service, struct gm_devices *devices,
+static enum gm_status devices_test(struct gm_service *service, struct gm_devices *devices,
                                    struct gm_error *err)
 {
     char path[GM_PATH_MAX] = "";
@@ -203,21 +207,6 @@ static void variable_set(struct gm_service *service, const char *name, const cha
     service->env = next;
 }
 
-static void dropped_options_warn(struct gm_service *service, const char *options)
-{
-    char earlier[GM_SERVICE_FILE_BYTES];
-    struct gm_buf text;
-    if (!gm_service_env_get(gm_service_buf_string(&service->env), "OPTIONS", earlier,
-                            sizeof earlier))
-        return;
-    gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
-    gm_buf_print(&text, "Warning: an installation replaces all options, so these no longer apply:");
-    if (gm_service_dropped_options_append(&text, earlier, options))
-        buffer_print_and_free(service, &text);
-    else
-        gm_buf_fini(&text);
-}
-
 /* Warns if the service changes to another broker. Only the broker's key at the start of the --join
    line is compared, since its addresses may change. */
 static void broker_change_warn(struct gm_service *service)
@@ -256,27 +245,29 @@ static enum gm_status env_write(struct gm_service *service, struct gm_error *err
     variable_set(service, "GRADMILL_KEY", gm_args_value(&service->args, "--key"));
     gm_buf_init(&options, GM_SERVICE_FILE_BYTES);
     gm_service_options_write(&options, &service->args, own, gm_service_option_quoted_append);
-    dropped_options_warn(service, gm_service_buf_string(&options));
+    variable_set(service, GM_SERVICE_REMOVED, NULL);
+    variable_set(service, GM_SERVICE_DEFAULT_DEVICE, service->names_devices ? NULL : "1");
+    variable_set(service, GM_SERVICE_POLICY_FOLDER,
+                 service->policy_folder[0] != '\0' ? service->policy_folder : NULL);
     variable_set(service, "OPTIONS", gm_service_buf_string(&options));
     if (options.status != GM_OK)
         service->env.status = options.status;
     gm_buf_fini(&options);
-    /* An unset variable is removed only for a user's service. The system's service keeps its old
-       value, since sudo hides most variables. */
+    /* A variable that this shell lacks keeps its value, since it may keep a GPU from being lent. */
     for (size_t i = 0; i < sizeof carried / sizeof *carried; i++) {
         const char *value = getenv(carried[i]);
-        if (value != NULL ? gm_service_text_is_printable(value) : own)
+        if (value != NULL ? gm_service_text_is_printable(value)
+                          : gm_args_has(&service->args, "--reset"))
             variable_set(service, carried[i], value);
     }
     return gm_service_file_write(service->env_path, 0600, &service->env, err);
 }
 
-static enum gm_status worker_folder_link_write(const struct gm_service *service,
-                                               struct gm_error *err)
+static enum gm_status worker_folder_link_write(const char *folder, struct gm_error *err)
 {
     char path[GM_PATH_MAX], real[GM_PATH_MAX];
     GM_TRY(gm_service_config_path(GM_SERVICE_LINK, path, err));
-    GM_TRY(gm_path_resolve(gm_args_value(&service->args, "--dir"), real, err));
+    GM_TRY(gm_path_resolve(folder, real, err));
     if (GM_SERVICE_HAS_TRAY)
         return gm_file_write(path, 0644, (struct gm_bytes){(const uint8_t *)real, strlen(real)},
                              err);
@@ -377,35 +368,106 @@ static void stop_wait_announce(const struct gm_service *service)
         GM_SERVICE_GRACE_S / 60);
 }
 
+static enum gm_status service_replace(struct gm_service *service, const char *earlier_folder,
+                                      struct gm_error *err)
+{
+    const char *folder = gm_args_value(&service->args, "--dir");
+    GM_TRY(devices_examine(service, err));
+    if (stop_is_asked(service, NULL))
+        return gm_error_set(err, GM_CANCELLED, "stopped");
+    GM_TRY(env_write(service, err));
+    if (earlier_folder == NULL || !running_worker_warn(service, earlier_folder))
+        (void)running_worker_warn(service, folder);
+    if (service->manager->user == NULL)
+        GM_TRY(worker_folder_link_write(folder, err));
+    if (service->manager->user == NULL && !GM_SERVICE_HAS_TRAY)
+        GM_TRY(idle_reporter_install(service, err));
+    return service->manager->install(service, err);
+}
+
+/* Puts back the settings and the folder of the earlier service, and starts it if it ran. */
+static void earlier_service_restore(const struct gm_service *service, struct gm_bytes env,
+                                    const char *folder, bool ran)
+{
+    struct gm_error why;
+    enum gm_status status = GM_OK;
+    if (env.size_bytes > 0)
+        status = gm_file_write(service->env_path, 0600, env, &why);
+    if (status == GM_OK && folder != NULL && service->manager->user == NULL)
+        status = worker_folder_link_write(folder, &why);
+    if (ran && service->manager->resume(&why) == GM_OK && status == GM_OK)
+        gm_device_message_log(service->notes,
+                              "The service runs again with its earlier settings. If "
+                              "they use a device that failed, run gradmill pause.");
+    else if (ran || status != GM_OK)
+        gm_device_message_log(service->notes, "The earlier service was not restored: %s", why.text);
+}
+
 enum gm_status gm_service_install(struct gm_service *service, struct gm_error *err)
 {
+    char room[GM_PATH_MAX];
+    struct gm_buf env;
+    const char *folder = gm_service_folder_find(room) ? room : NULL;
     const bool ran = gm_service_is_running(service);
     if (ran) {
         stop_wait_announce(service);
         GM_TRY(service->manager->stop(err));
     }
-    enum gm_status status = devices_examine(service, err);
-    if (status == GM_OK)
-        status = env_write(service, err);
-    if (status != GM_OK) {
-        struct gm_error why;
-        if (ran && service->manager->resume(&why) == GM_OK)
-            gm_device_message_log(service->notes,
-                                  "The service runs again with its earlier settings. If "
-                                  "they use a device that failed, run gradmill pause.");
+    gm_buf_init(&env, GM_SERVICE_FILE_BYTES);
+    gm_buf_append(&env, service->env.data, service->env.size_bytes);
+    const enum gm_status status = service_replace(service, folder, err);
+    if (status != GM_OK)
+        earlier_service_restore(service, gm_buf_view(&env), folder, ran);
+    gm_buf_fini(&env);
+    if (status != GM_OK)
         return gm_error_at(err, status, "nothing was installed");
-    }
-    char earlier[GM_PATH_MAX];
-    if (!gm_service_folder_find(earlier) || !running_worker_warn(service, earlier))
-        (void)running_worker_warn(service, gm_args_value(&service->args, "--dir"));
-    if (service->manager->user == NULL)
-        GM_TRY(worker_folder_link_write(service, err));
-    if (service->manager->user == NULL && !GM_SERVICE_HAS_TRAY)
-        GM_TRY(idle_reporter_install(service, err));
-    GM_TRY(service->manager->install(service, err));
     settings_print(service);
     option_warnings_print(service);
     return GM_OK;
+}
+
+static enum gm_status installed_require(struct gm_service *service, struct gm_error *err)
+{
+    return gm_service_env_is_installed(gm_service_buf_string(&service->env))
+               ? GM_OK
+               : gm_error_set(err, GM_NOT_FOUND,
+                              "no service is installed: run gradmill service install");
+}
+
+enum gm_status gm_service_change_resolve(struct gm_service *service, const struct gm_args *args,
+                                         struct gm_error *err)
+{
+    static const char *const fixed[] = {"--join", "--broker", "--broker-key", "--key", "--name"};
+    char earlier[GM_SERVICE_FILE_BYTES], device[GM_PATH_MAX] = "";
+    struct gm_args change = *args;
+    GM_TRY(installed_require(service, err));
+    for (size_t i = 0; i < sizeof fixed / sizeof *fixed; i++) {
+        if (gm_args_given(args, fixed[i]) != NULL)
+            return gm_error_set(err, GM_USAGE, "%s: only gradmill service install changes this",
+                                fixed[i]);
+        GM_TRY(gm_service_option_set(&change, fixed[i], NULL, err));
+    }
+    GM_TRY(gm_service_settings_resolve(service, &change, NULL, err));
+    /* The test under load is repeated only if the devices may be others. */
+    (void)gm_service_env_get(gm_service_buf_string(&service->env), "OPTIONS", earlier,
+                             sizeof earlier);
+    gm_text_append(
+        device, sizeof device, "--device %s",
+        gm_args_has(&service->args, "--device") ? gm_args_value(&service->args, "--device") : "");
+    return gm_args_chosen(args, "--device") || gm_args_chosen(args, "--backend") ||
+                   strstr(earlier, device) == NULL
+               ? GM_OK
+               : gm_args_default(&service->args, "--test-for", "0", err);
+}
+
+enum gm_status gm_service_start(struct gm_service *service, struct gm_error *err)
+{
+    GM_TRY(installed_require(service, err));
+    if (service->manager->resume == NULL)
+        return gm_error_set(err, GM_UNAVAILABLE,
+                            "no systemd answers for this user: gradmill service set prints the "
+                            "command that runs the worker");
+    return gm_service_is_running(service) ? GM_OK : service->manager->resume(err);
 }
 
 enum gm_status gm_service_uninstall(struct gm_service *service, char folder[static GM_PATH_MAX],
@@ -432,5 +494,6 @@ enum gm_status gm_service_uninstall(struct gm_service *service, char folder[stat
             : "If your system starts its worker at boot, remove that command yourself.");
     if (manager->user == NULL && gm_service_config_path(GM_SERVICE_AUTOSTART, path, err) == GM_OK)
         gm_path_discard(path);
-    return GM_OK;
+    variable_set(service, GM_SERVICE_REMOVED, "1");
+    return gm_service_file_write(service->env_path, 0600, &service->env, err);
 }

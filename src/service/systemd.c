@@ -204,11 +204,11 @@ static bool config_file_exists(const char *name)
 const char *gm_service_absence_advice(void)
 {
     if (config_file_exists(GM_SERVICE_USER_UNIT))
-        return "your service gradmill-worker is installed, and its log says why it has stopped: "
-               "journalctl --user -u gradmill-worker";
+        return "your service gradmill-worker is installed, so run gradmill service start, or read "
+               "its log with journalctl --user -u gradmill-worker";
     if (gm_path_exists("/etc/systemd/system/multi-user.target.wants/" GM_SERVICE_UNIT))
-        return "the system's service gradmill-worker is installed, and its log says why it has "
-               "stopped: journalctl -u gradmill-worker";
+        return "the system's service gradmill-worker is installed, so run sudo gradmill service "
+               "start, or read its log with journalctl -u gradmill-worker";
     if (config_file_exists(GM_SERVICE_AUTOSTART) && config_file_exists(GM_SERVICE_LINK))
         return "your service is installed without systemd, so start it with the command that "
                "gradmill service install has printed";

@@ -272,7 +272,8 @@ static void path_element_append(struct gm_buf *out, const char *name, const char
 
 /* Writes the Task Scheduler's XML. The logon trigger names the user, since only an administrator
    may register one for all users. The default limits (stop on battery, and after three days) are
-   turned off, because the worker makes such decisions itself. */
+   turned off, because the worker makes such decisions itself. Priority 4 is that of an ordinary
+   program, while the default would lower it even for a worker with --priority normal. */
 void gm_service_task_text(struct gm_buf *out, const char *user, const char *program,
                           const char *working_folder)
 {
@@ -290,7 +291,7 @@ void gm_service_task_text(struct gm_buf *out, const char *user, const char *prog
                  "<Settings><MultipleInstancesPolicy>IgnoreNew</MultipleInstancesPolicy>"
                  "<DisallowStartIfOnBatteries>false</DisallowStartIfOnBatteries>"
                  "<StopIfGoingOnBatteries>false</StopIfGoingOnBatteries>"
-                 "<ExecutionTimeLimit>PT0S</ExecutionTimeLimit></Settings>\n"
+                 "<ExecutionTimeLimit>PT0S</ExecutionTimeLimit><Priority>4</Priority></Settings>\n"
                  "<Actions Context=\"Owner\"><Exec>",
                  user, user);
     path_element_append(out, "Command", program);

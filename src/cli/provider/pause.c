@@ -32,7 +32,7 @@ static enum gm_status worker_command_send(const struct gm_args *args, const char
     if (gm_args_has(args, "--json"))
         return gm_json_print(view, err);
     if (device != NULL) {
-        gm_owner_view_print(view);
+        gm_owner_view_print(view, SIZE_MAX);
     } else {
         gm_owner_state_print(view);
         gm_earnings_disputed_row_emit(json_object_get(view, "earnings"), escrow_row_print, NULL);

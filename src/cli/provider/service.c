@@ -8,22 +8,33 @@
 #include "base/plain_text.h"
 #include "base/scratch.h"
 #include "base/text.h"
+#include "buyer/job_json.h"
 #include "cli/billing/account.h"
 #include "cli/call.h"
 #include "cli/hardware/price_broker.h"
 #include "cli/join.h"
+#include "cli/json_print.h"
+#include "cli/provider/control_client.h"
 #include "cli/verb.h"
 #include "desktop/report.h"
 #include "service/access.h"
 #include "service/command.h"
 #include "service/options.h"
 #include "service/service.h"
+#include "service/status.h"
 #include "service/texts.h"
 
 static void line_print(void *ctx, const char *text)
 {
     (void)ctx;
     gm_plain_print(stdout, "%s\n", text);
+    (void)fflush(stdout);
+}
+
+static void event_print(void *ctx, const char *text)
+{
+    (void)ctx;
+    (void)!gm_json_print(json_pack("{s:s, s:o}", "event", "log", "text", gm_text_json(text)), NULL);
     (void)fflush(stdout);
 }
 
@@ -69,7 +80,8 @@ static enum gm_status pay_show(const struct gm_service *service, struct gm_error
     struct gm_args args;
     const bool shared = gm_service_is_running(service);
     if (shared)
-        line_print(NULL, "The running service shares the devices, so these figures may be low.");
+        gm_device_message_log(
+            service->notes, "The running service shares the devices, so these figures may be low.");
     enum gm_status status =
         gm_option_list_pick(&options, &service->args, gm_verb_price.text.options, err);
     if (status == GM_OK)
@@ -79,44 +91,71 @@ static enum gm_status pay_show(const struct gm_service *service, struct gm_error
     gm_option_list_fini(&options);
     if (!shared || (status != GM_NO_MEMORY && status != GM_LIMIT && status != GM_UNAVAILABLE))
         return status;
-    gm_plain_print(stdout, "The pay cannot be estimated now: %s\n", err->text);
+    gm_device_message_log(service->notes, "The pay cannot be estimated now: %s", err->text);
     return GM_OK;
 }
 
-static enum gm_status invitation_redeem(struct gm_cli_call *call)
+static enum gm_status status_show(const struct gm_args *args, struct gm_error *err)
 {
-    gradmill_broker *broker;
-    const char *line = gm_args_value(call->args, "--join");
-    GM_TRY(gm_cli_status(call, gradmill_broker_open(call->context, line, call->options, &broker)));
-    gradmill_broker_close(broker);
+    json_t *status = gm_service_status_json();
+    if (gm_args_has(args, "--json"))
+        return gm_json_print(status, err);
+    gm_owner_service_print(status);
+    json_decref(status);
     return GM_OK;
 }
 
+static enum gm_status install_steps_run(struct gm_service *service, const struct gm_args *args,
+                                        const char *line, struct gm_error *err)
+{
+    const bool sets = strcmp(args->operands[0], "set") == 0;
+    GM_TRY(sets ? gm_service_change_resolve(service, args, err)
+                : gm_service_settings_resolve(service, args, line, err));
+    GM_TRY(worker_options_validate(service, err));
+    if (!sets)
+        GM_TRY(pay_show(service, err));
+    GM_TRY(gm_service_key_make(service, err));
+    if (!sets)
+        GM_TRY(gm_service_key_admit(service, err));
+    return gm_service_install(service, err);
+}
+
+/* Implements `install` and `set`. Ctrl-C is caught, so that an earlier service that was stopped for
+   the test under load is started again. */
 static enum gm_status install(struct gm_service *service, const struct gm_args *args,
                               struct gm_error *err)
 {
-    static const struct gm_option market[] = {GM_MARKET_OPTIONS, {NULL, NULL, NULL, NULL}};
     char room[GM_JOIN_LINE_SIZE];
-    GM_TRY(gm_service_settings_resolve(
-        service, args, args->operand_count > 1 ? gm_join_line_read(args, 1, room) : NULL, err));
-    GM_TRY(worker_options_validate(service, err));
-    GM_TRY(pay_show(service, err));
-    GM_TRY(gm_service_key_make(service, err));
-    struct gm_args keyed = service->args;
-    GM_TRY(gm_args_default(&keyed, "--key", service->key, err));
-    GM_TRY(gm_cli_call_run(&(struct gm_cli_call){.args = &keyed}, market, invitation_redeem, err));
-    GM_TRY(gm_service_install(service, err));
-    line_print(NULL, "gradmill top shows what it does, and gradmill pause stops it for a while.");
-    return GM_OK;
+    const char *line = args->operand_count > 1 ? gm_join_line_read(args, 1, room) : NULL;
+    struct gm_stop stop;
+    GM_TRY(gm_stop_start(&stop, (struct gm_stop_calls){.ctx = NULL}, err));
+    service->stop = &stop.asked;
+    const enum gm_status status = install_steps_run(service, args, line, err);
+    service->stop = NULL;
+    gm_stop_end(&stop);
+    GM_TRY(status);
+    gm_device_message_log(service->notes,
+                          "gradmill top shows what it does, gradmill pause stops it "
+                          "for a while, and gradmill service set changes an option.");
+    return gm_args_has(args, "--json") ? status_show(args, err) : GM_OK;
 }
 
 /* ---- the other subcommands ---- */
+
+static enum gm_status start(struct gm_service *service, const struct gm_args *args,
+                            struct gm_error *err)
+{
+    GM_TRY(gm_service_start(service, err));
+    return status_show(args, err);
+}
 
 static enum gm_status uninstall(struct gm_service *service, const struct gm_args *args,
                                 struct gm_error *err)
 {
     char folder[GM_PATH_MAX];
     GM_TRY(gm_service_uninstall(service, folder, err));
+    if (gm_args_has(args, "--json"))
+        return status_show(args, err);
     if (folder[0] == '\0')
         return GM_OK;
     gm_plain_print(stdout, "Its key and its receipts stay in %s, whose blobs/ you may delete.\n",
@@ -143,16 +182,20 @@ static void sudo_print(const struct gm_service *service, const struct gm_args *a
     gm_buf_fini(&text);
 }
 
-static enum gm_status service_install_or_uninstall(const struct gm_args *args, bool installs,
-                                                   struct gm_error *err)
+static enum gm_status service_change(const struct gm_args *args,
+                                     enum gm_status (*change)(struct gm_service *,
+                                                              const struct gm_args *,
+                                                              struct gm_error *),
+                                     struct gm_error *err)
 {
     struct gm_service *service = gm_mem_new(1, sizeof *service);
     if (service == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status =
-        gm_service_open(service, args->program, (struct gm_device_notes){line_print, NULL}, err);
+    const struct gm_device_notes notes = {gm_args_has(args, "--json") ? event_print : line_print,
+                                          NULL};
+    enum gm_status status = gm_service_open(service, args->program, notes, err);
     if (status == GM_OK)
-        status = (installs ? install : uninstall)(service, args, err);
+        status = change(service, args, err);
     else if (status == GM_REFUSED)
         sudo_print(service, args);
     gm_service_close(service);
@@ -183,10 +226,17 @@ static enum gm_status desktop_reporter_run(struct gm_error *err)
 static enum gm_status service_run(const struct gm_args *args, struct gm_error *err)
 {
     const char *form = args->operands[0];
-    if (strcmp(form, "install") == 0)
-        return service_install_or_uninstall(args, true, err);
+    if (strcmp(form, "install") == 0 || (strcmp(form, "set") == 0 && args->operand_count == 1))
+        return service_change(args, install, err);
+    if (gm_text_word_find("status start", form) != NULL &&
+        args->repeat_count > (size_t)gm_args_has(args, "--json"))
+        return gm_error_set(err, GM_USAGE, "%s takes only --json: use gradmill service set", form);
+    if (strcmp(form, "status") == 0 && args->operand_count == 1)
+        return status_show(args, err);
+    if (strcmp(form, "start") == 0 && args->operand_count == 1)
+        return service_change(args, start, err);
     if (strcmp(form, "uninstall") == 0 && args->operand_count == 1)
-        return service_install_or_uninstall(args, false, err);
+        return service_change(args, uninstall, err);
     if (strcmp(form, "allow") == 0 && args->operand_count == 2)
         return service_user_allow(args->operands[1], err);
     if (strcmp(form, "desktop") == 0 && args->operand_count == 1)
@@ -203,16 +253,21 @@ static const struct gm_option service_options[] = {
 
 const struct gm_verb gm_verb_service = {
     .text = {.name = "service",
-             .usage = "install [LINE] [options] | uninstall | allow USER | desktop",
+             .usage = "install [LINE] | set | status | start | uninstall | allow USER | desktop",
              .summary = "lend this machine through a worker that outlasts logout and reboot",
              .details =
                  "install shows the expected pay, tests the devices under full load, and starts a "
                  "worker as a service. LINE is as for gradmill join, and the options are those of "
                  "gradmill worker. By default the service takes the GPUs, or else the CPU, with "
                  "--idle 5m --mains --yield --paid-only, in the folder ~/.local/state/gradmill. "
-                 "Running install again replaces the options, and keeps the broker, the key and "
-                 "the folder unless others are named. On Windows the service runs while you are "
+                 "Running install again, as after an upgrade, keeps the options, the broker, the "
+                 "key and the folder unless others are named. On Windows the service runs while "
+                 "you are "
                  "logged on, with an icon in the taskbar and its folder in %LOCALAPPDATA%.\n"
+                 "\n"
+                 "set changes the options that it is given, and restarts the worker. status shows "
+                 "the options and what the worker does, or why it has ended. start starts a "
+                 "worker that has ended, as after gradmill finish.\n"
                  "\n"
                  "uninstall removes the service, keeps its key and its receipts, and names the pay "
                  "and the disputes that are still open.\n"

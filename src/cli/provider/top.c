@@ -1,15 +1,16 @@
 /* gradmill top: shows the state and earnings of the worker on this machine. */
 #include <stdio.h>
 
-#include "base/os/clock.h"
 #include "base/os/machine.h"
 #include "base/os/stop.h"
+#include "base/os/terminal.h"
 #include "cli/provider/control_client.h"
 #include "cli/verb.h"
 
-enum { DRAW_MS = 1000, NAP_MS = 50 };
+enum { DRAW_MS = 1000, NAP_MS = 50, USUAL_ROWS = 24 };
 
-/* On a terminal, the status is redrawn every second until Ctrl-C. Otherwise it is printed once. */
+/* On a terminal, the status is redrawn every second until q or Ctrl-C. Otherwise it is printed
+ * once. */
 static enum gm_status top_command_run(const struct gm_args *args, struct gm_error *err)
 {
     struct gm_stop stop;
@@ -17,17 +18,18 @@ static enum gm_status top_command_run(const struct gm_args *args, struct gm_erro
         return gm_owner_show(args, err);
     GM_TRY(gm_stop_start(&stop, (struct gm_stop_calls){.ctx = NULL}, err));
     enum gm_status status = GM_OK;
-    while (status == GM_OK && !atomic_load(&stop.asked)) {
+    for (bool quits = false; !quits;) {
+        const unsigned rows = gm_terminal_rows();
         json_t *view;
         status = gm_control_request(args, "top", &view, err);
         if (status != GM_OK)
             break;
         (void)fputs("\033[H\033[J", stdout); /* Move the cursor home and clear the screen. */
-        gm_owner_view_print(view);
+        gm_owner_view_print(view, (rows > 0 ? rows : USUAL_ROWS) - 1); /* The cursor needs one. */
         (void)fflush(stdout);
         json_decref(view);
-        for (int ms = 0; ms < DRAW_MS && !atomic_load(&stop.asked); ms += NAP_MS)
-            gm_clock_wait_ms(NAP_MS);
+        for (int ms = 0; ms < DRAW_MS && !quits; ms += NAP_MS)
+            quits = gm_terminal_key_await(NAP_MS) == 'q' || atomic_load(&stop.asked);
     }
     gm_stop_end(&stop);
     return status;
@@ -42,8 +44,9 @@ const struct gm_verb gm_verb_top = {
     .text = {.name = "top",
              .usage = "[options]",
              .summary = "show the state and earnings of the worker on this machine",
-             .details = "The display refreshes until Ctrl-C. If the output is not a terminal, it "
-                        "is printed once.",
+             .details =
+                 "The display refreshes until q or Ctrl-C, and leaves out details that do not fit "
+                 "the window. If the output is not a terminal, everything is printed once.",
              .options = top_options,
              .operands_min = 0,
              .operands_max = 0},

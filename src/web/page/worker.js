@@ -25,7 +25,8 @@ function earningsPanel(earnings) {
     html("div", { class: "tools", "data-key": "tools" }, html("h2", {}, "Earnings before the fee"),
       drawn && html("div", { class: "choices", role: "group", "aria-label": "Period" }, Object.entries(PERIODS).map(choice))),
     earnings.note && html("p", { class: "soft" }, earnings.note), drawn && Chart.place("earnings"),
-    earnings.known && facts("facts", [["In escrow", "escrow"], ["Held in disputes", "disputed"], ["Fee so far", "fee"], ["After the fee", "net"]].map(
+    earnings.known && facts("facts", [["In escrow", "escrow"], ["Held in disputes", "disputed"], ["Fee so far", "fee"], ["After the fee", "net"],
+      ["Price per TFLOPS-hour", "price"]].map(
       ([name, field]) => [name, earnings[field] && money(earnings[field], earnings.currency)])));
 }
 
@@ -112,10 +113,13 @@ function draw(status) {
       status.why && soft(status.why)),
     status.trouble && html("p", { class: "trouble", role: "alert" }, status.trouble),
     (status.warnings ?? []).map((text) => html("p", { class: "trouble" }, text)),
-    facts("tiles", [["Last hour", earned(earnings.last_hour)], ["Last day", earned(earnings.last_day)],
+    status.notices?.length > 0 && panel("From the broker", status.notices.map(({ text }) => html("p", { class: "wraps" }, text))),
+    facts("tiles", [["Available", earned(earnings.available)], ["Last hour", earned(earnings.last_hour)], ["Last day", earned(earnings.last_day)],
       ["Earned in all", earned(earnings.total ?? status.credits)],
       ["Tasks accepted", whole(status.accepted), `in ${duration(status.seconds)}`]]),
-    status.slots.length > 0 && devicesTable(status.slots), status.machine && machinePanel(status),
+    status.slots.length > 0 && devicesTable(status.slots),
+    status.day?.length > 0 && panel("The last 24 hours", html("p", {}, status.day.map(({ text }) => text).join(", "))),
+    status.machine && machinePanel(status),
     status.earnings && earningsPanel(earnings), traffic && trafficPanel(traffic)));
   earningsDraw(earnings);
   if (traffic) trafficDraw(traffic);

@@ -1,0 +1,14 @@
+/* Reports whether a service is installed, with which settings, and what its worker does. */
+#ifndef GM_SERVICE_STATUS_H
+#define GM_SERVICE_STATUS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+/* Returns whether this text of worker.env is that of an installed service. */
+bool gm_service_env_is_installed(const char *env);
+/* Returns the object of `gradmill service status --json` (docs/reference/service.md). It needs no
+   broker, and leaves out the settings if this user cannot read them. */
+json_t *gm_service_status_json(void);
+
+#endif
