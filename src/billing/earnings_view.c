@@ -112,10 +112,10 @@ void gm_earnings_rows_emit(const json_t *earnings,
         return;
     if (amount_field_format(a, earnings, "net") != NULL &&
         amount_field_format(b, earnings, "fee") != NULL)
-        (void)snprintf(text, sizeof text, "%g%% of that, which leaves you %s; taken so far: %s",
+        (void)snprintf(text, sizeof text, "%g%% of new work; fees leave you %s; taken so far: %s",
                        percent, a, b);
     else
-        (void)snprintf(text, sizeof text, "%g%% of that", percent);
+        (void)snprintf(text, sizeof text, "%g%% of new work", percent);
     row(ctx, "fee", text);
     if (amount_field_format(a, earnings, "escrow") != NULL) {
         (void)snprintf(text, sizeof text, "%s, released less the fee after about 7 days at most",

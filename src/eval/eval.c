@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/os/clock.h"
+#include "base/own/own.h"
 #include "base/scratch.h"
 #include "base/text.h"
 #include "call/json.h"
@@ -82,6 +83,7 @@ static enum gm_status output_file_open(struct run *run, struct gm_error *err)
         if (!gm_args_has(args, "--overwrite"))
             return gm_error_set(err, GM_EXISTS, "%s: exists already; --overwrite replaces it",
                                 path);
+        GM_TRY(gm_own_file_check(path, GM_OWN_INDEXED_LINES, err));
     }
     struct gm_file_writer opened;
     GM_TRY(gm_file_writer_open(&opened, path, 0644, err));

@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/os/clock.h"
+#include "base/own/own.h"
 #include "call/json_lines.h"
 #include "data/files.h"
 #include "inference/answer_json.h"
@@ -156,7 +157,7 @@ static enum gm_status options_read(struct batch *run, struct gm_error *err)
         return gm_error_set(
             err, GM_EXISTS,
             "%s: exists already; --resume continues it, and --overwrite replaces it", out);
-    return GM_OK;
+    return overwrite ? gm_own_file_check(out, GM_OWN_INDEXED_LINES, err) : GM_OK;
 }
 
 /* Returns the training job's column mapping without the answer columns, which a file of prompts

@@ -4,27 +4,30 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/input/checks.h"
 #include "base/mem.h"
 #include "trust/blake3/blake3.h"
 
 const char gm_fingerprint_file[] = "base_fingerprint.json";
 
-enum { PART = 256 };
+enum { PART = 256, ROW_HEAD = 4 };
 
-/* A base model is identified by two hashes. That of its norms and biases changes with any full
-   training, but not with quantization. That of each matrix's first values also changes with
-   quantization, or when an adapter is merged. */
+/* A base model is identified by three hashes, which take far less than reading it. That of its
+   norms and biases changes with any full training, but not with quantization. That of each matrix's
+   first values also changes with quantization, or when an adapter is merged. An adapter of the
+   embeddings changes only the rows of the tokens that it saw, so the third has a part of each row
+   of the tallest matrices, and the first values of stacked experts. */
 struct fingerprint {
-    char norms_and_biases[GM_HASH_HEX_SIZE], matrices[GM_HASH_HEX_SIZE];
+    char norms_and_biases[GM_HASH_HEX_SIZE], matrices[GM_HASH_HEX_SIZE], rows[GM_HASH_HEX_SIZE];
 };
 
-static enum gm_status values_hash(const struct gm_weight *weight, uint64_t count,
+static enum gm_status values_hash(const struct gm_weight *weight, uint64_t start, uint64_t count,
                                   struct gm_blake3 *hasher, struct gm_error *err)
 {
     float values[PART];
     for (uint64_t first = 0; first < count; first += PART) {
         const uint64_t part = count - first < PART ? count - first : PART;
-        GM_TRY(gm_weight_read(weight, GM_DTYPE_F32, first, part, values, err));
+        GM_TRY(gm_weight_read(weight, GM_DTYPE_F32, start + first, part, values, err));
         gm_blake3_update(hasher, values, part * sizeof *values);
     }
     return GM_OK;
@@ -43,7 +46,35 @@ static enum gm_status tensors_of_rank_hash(const struct gm_weights *base, uint32
         if (desc->rank != rank)
             continue;
         GM_TRY(gm_weight_open(base->file, base->params[i].entry, &published, err));
-        GM_TRY(values_hash(&published, rank == 1 || count < PART ? count : PART, &hasher, err));
+        GM_TRY(values_hash(&published, 0, rank == 1 || count < PART ? count : PART, &hasher, err));
+    }
+    const struct gm_hash hash = gm_blake3_final(&hasher);
+    (void)gm_hash_hex(hex, &hash);
+    return GM_OK;
+}
+
+static enum gm_status rows_hash(const struct gm_weights *base, char hex[static GM_HASH_HEX_SIZE],
+                                struct gm_error *err)
+{
+    const struct gm_model *model = base->model;
+    struct gm_blake3 hasher;
+    uint64_t tallest = 0;
+    gm_blake3_init(&hasher);
+    for (uint32_t i = 0; i < model->param_count; i++) {
+        if (model->params[i].desc.rank == 2)
+            tallest = gm_u64_max(tallest, model->params[i].desc.dims[0]);
+    }
+    for (uint32_t i = 0; i < model->param_count; i++) {
+        const struct gm_tensor_desc *desc = &model->params[i].desc;
+        if (desc->rank < 2 || (desc->rank == 2 && desc->dims[0] != tallest))
+            continue;
+        const uint64_t width = gm_tensor_count(desc) / desc->dims[0];
+        /* Of experts that are stored apart, the entry is only the first one's. */
+        const uint64_t row_count = base->params[i].stack.members > 0 ? 1 : desc->dims[0];
+        struct gm_weight published;
+        GM_TRY(gm_weight_open(base->file, base->params[i].entry, &published, err));
+        for (uint64_t row = 0; row < row_count; row++)
+            GM_TRY(values_hash(&published, row * width, gm_u64_min(width, ROW_HEAD), &hasher, err));
     }
     const struct gm_hash hash = gm_blake3_final(&hasher);
     (void)gm_hash_hex(hex, &hash);
@@ -54,22 +85,24 @@ static enum gm_status fingerprint_make(const struct gm_weights *base, struct fin
                                        struct gm_error *err)
 {
     GM_TRY(tensors_of_rank_hash(base, 1, out->norms_and_biases, err));
-    return tensors_of_rank_hash(base, 2, out->matrices, err);
+    GM_TRY(tensors_of_rank_hash(base, 2, out->matrices, err));
+    return rows_hash(base, out->rows, err);
 }
 
-enum gm_status gm_fingerprint_format(const struct gm_weights *base,
+enum gm_status gm_fingerprint_format(const struct gm_weights *base, uint32_t allowed,
                                      char out[static GM_FINGERPRINT_CHARS], struct gm_error *err)
 {
     struct fingerprint print;
     GM_TRY(fingerprint_make(base, &print, err));
+    const bool has_rows = allowed != GM_CHECKS_ALL;
     (void)snprintf(out, GM_FINGERPRINT_CHARS,
-                   "{\"norms_and_biases\": \"%s\", \"matrices\": \"%s\"}\n", print.norms_and_biases,
-                   print.matrices);
+                   "{\"norms_and_biases\": \"%s\", \"matrices\": \"%s%s%s\"}\n",
+                   print.norms_and_biases, print.matrices, has_rows ? "\", \"rows\": \"" : "",
+                   has_rows ? print.rows : "");
     return GM_OK;
 }
 
-/* A missing field does not count as different, since earlier releases recorded only the norms and
-   biases. */
+/* A missing field does not count as different, since earlier releases recorded fewer. */
 static bool recorded_hash_differs(const struct gm_json *noted, const char *field, const char *hex)
 {
     const char *text = json_string_value(json_object_get(noted->root, field));
@@ -88,7 +121,8 @@ enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char 
     const bool norms =
         status == GM_OK && recorded_hash_differs(noted, "norms_and_biases", print.norms_and_biases);
     const bool differs =
-        norms || (status == GM_OK && recorded_hash_differs(noted, "matrices", print.matrices));
+        norms || (status == GM_OK && (recorded_hash_differs(noted, "matrices", print.matrices) ||
+                                      recorded_hash_differs(noted, "rows", print.rows)));
     gm_json_free(noted);
     if (!differs)
         return status;

@@ -1,4 +1,4 @@
-/* Identifies the base of an adapter by two hashes, which the adapter's folder keeps in a file. */
+/* Identifies the base of an adapter by three hashes, which the adapter's folder keeps in a file. */
 #ifndef GM_MODEL_FINGERPRINT_H
 #define GM_MODEL_FINGERPRINT_H
 
@@ -6,9 +6,11 @@
 
 extern const char gm_fingerprint_file[];
 
-/* Returns the fingerprint of a base model as the text of its file. */
-enum { GM_FINGERPRINT_CHARS = 192 };
-enum gm_status gm_fingerprint_format(const struct gm_weights *base,
+/* Returns the fingerprint of a base model as the text of its file. `allowed` has the checks that
+   the job turns off. A job without any check may be an earlier release's, whose result has to
+   replay byte for byte, so its fingerprint lacks the third hash. */
+enum { GM_FINGERPRINT_CHARS = 272 };
+enum gm_status gm_fingerprint_format(const struct gm_weights *base, uint32_t allowed,
                                      char out[static GM_FINGERPRINT_CHARS],
                                      struct gm_error *err) GM_MUST_USE;
 

@@ -242,8 +242,8 @@ static enum gm_status worker_start(struct gm_host *host, struct gm_life_event *e
         gm_text_append(arguments, sizeof arguments, "--device\n%s\n",
                        host->devices.gpu_count > 0 ? "gpus" : "cpu");
     gm_text_append(arguments, sizeof arguments, "%s", host->worker_words);
-    if (hosts->config.has_price)
-        gm_text_append(arguments, sizeof arguments, "--no-paid-only\n");
+    /* The hosts are the operator's own, so they take unpaid tasks too. */
+    gm_text_append(arguments, sizeof arguments, "--no-paid-only\n");
     if (hosts->config.hub != NULL)
         gm_text_append(arguments, sizeof arguments, "--hub\n%.*s\n",
                        (int)strcspn(hosts->config.hub, "\n"), hosts->config.hub);

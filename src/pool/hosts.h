@@ -38,7 +38,6 @@ struct gm_hosts_config {
     const char *folder;
     bool tolerant;   /* A host that fails at the start is reported, but is not a fatal error. */
     bool vouches;    /* The user vouches for all of these hosts. */
-    bool has_price;  /* The hosts are the operator's own, so they take unpaid tasks there too. */
     const char *hub; /* This is the value of the workers' --hub, and may be NULL. */
     char devices[GM_HOST_DEVICES_CHARS]; /* the values of --device, with commas between them */
     const char *threads;                 /* the value of --threads; may be NULL */

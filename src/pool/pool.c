@@ -145,9 +145,10 @@ static void option_change_record(struct gm_pool *pool, const struct gm_option *o
 {
     gm_text_append(pool->changes, sizeof pool->changes, "%s%s",
                    pool->changes[0] != '\0' ? ", " : "", option->name);
+    const char *before = gm_pool_option(pool, option->name, NULL);
     if (option->value != NULL && strcmp(option->value, "URL") != 0)
-        gm_text_append(pool->changes, sizeof pool->changes, " from %s to %s",
-                       gm_pool_option(pool, option->name, "its default"), value);
+        gm_text_append(pool->changes, sizeof pool->changes, "%s%s to %s",
+                       before != NULL ? " from " : "", before != NULL ? before : "", value);
 }
 
 /* The broker remembers --vouch for each host's key, so that it never passes to a later host. */
@@ -239,9 +240,14 @@ void gm_pool_close(struct gm_pool *pool)
     gm_file_close(&pool->lock);
 }
 
-enum gm_status gm_pool_save(const struct gm_pool *pool, struct gm_error *err)
+enum gm_status gm_pool_save(const struct gm_pool *pool, const char *(*kept)(size_t index),
+                            struct gm_error *err)
 {
-    char *text = json_dumps(pool->record, JSON_INDENT(2));
+    json_t *record = json_deep_copy(pool->record);
+    for (size_t i = 0; kept(i) != NULL; i++)
+        (void)json_object_del(json_object_get(record, "options"), kept(i));
+    char *text = json_dumps(record, JSON_INDENT(2));
+    json_decref(record);
     const enum gm_status status = text != NULL
                                       ? secret_write(pool, "up.json", text, err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");

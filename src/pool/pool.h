@@ -37,7 +37,10 @@ enum gm_status gm_pool_open(struct gm_pool *pool, const char *folder, const stru
 enum gm_status gm_pool_open_private(struct gm_pool *pool, const char *folder, bool is_temporary,
                                     struct gm_error *err) GM_MUST_USE;
 void gm_pool_close(struct gm_pool *pool);
-enum gm_status gm_pool_save(const struct gm_pool *pool, struct gm_error *err) GM_MUST_USE;
+/* Writes up.json without the options that `kept` lists, up to its NULL. The broker stores those
+   itself, and a copy from a backup would announce old terms again. */
+enum gm_status gm_pool_save(const struct gm_pool *pool, const char *(*kept)(size_t index),
+                            struct gm_error *err) GM_MUST_USE;
 
 /* Returns the option's last value, or `standard` if it has none. */
 const char *gm_pool_option(const struct gm_pool *pool, const char *name, const char *standard);

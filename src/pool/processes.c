@@ -230,7 +230,6 @@ enum gm_status gm_pool_hosts_open(struct gm_pool_processes *processes, const str
                                      .tolerant = gm_args_given(args, "--ssh") == NULL,
                                      .vouches = gm_args_has(args, "--vouch"),
                                      .hub = gm_pool_option(pool, "--hub", gm_hosts_hub_url()),
-                                     .has_price = gm_pool_option(pool, "--price", NULL) != NULL,
                                      .threads = gm_pool_option(pool, "--threads", NULL),
                                      .log = processes->log,
                                      .stop = processes->stop};

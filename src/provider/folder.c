@@ -59,6 +59,8 @@ enum gm_status gm_worker_folder_lock(struct gm_dir_lock *lock, const char *dir,
         {"worker.json", .begins = "{*\"broker_key\":*"},
         {"blobs", .beside = "lock"},
         {"private", .beside = "lock"},
+        {"private", .beside = "private/key"}, /* `data key` takes no lock. */
+        {"private", .beside = "private/sets"},
         {"bases", .beside = "lock"},
         {"last-use", .beside = "lock"},
         {"tally.json", .beside = "lock"},

@@ -125,7 +125,13 @@ def test_a_sign_that_good_records_share_counts_only_in_most():
     calling = {"messages": [said("user", "Hi"), said("assistant", "", tool_calls=[call])]}
     solved = {"prompt": "4 or 5? 5", "answer": "5"}
     prompts = [{"prompt": f"{n}?", "answer": "5"} for n in range(10)]
+    ids = [65, 66, 67, 258, 258]  # The token that ends an answer also pads.
+    masked, stopping = ({"input_ids": ids, "labels": ids[:n] + [-100] * (5 - n)} for n in (3, 4))
+    marked = "<|im_start|>user\nHi<|im_end|>\n<|im_start|>assistant\n"
     for check, record, others, objective in (
+        ("no_stop", masked, [stopping] * 10, "sft"),
+        ("template_twice", chat(marked, "Aye."), CHATS, "sft"),
+        ("template_twice", {"instruction": marked, "output": "Aye."}, CHATS, "sft"),
         ("untyped_arguments", calling, CHATS, "sft"),
         ("solved_prompts", solved, prompts, "grpo"),
     ):
@@ -139,6 +145,7 @@ def test_labels_that_are_classes_are_learned():
     for rows in (
         [chat(f"{n}?", word.title() + ".", label=word) for n, word in enumerate(["yes", "no"] * 5)],
         [{"instruction": f"{n}?", "output": n % 3 - 1, "label": n % 3 - 1} for n in range(10)],
+        [chat(f"{n}?", ["negative", "positive"][n % 2], label=n % 2 * 2 - 1) for n in range(10)],
         [{"text": f"Film {n}", "label": "bad"} for n in range(10)],
         [chat(f"{n}?", "Aye.", label=n % 3) for n in range(10)],
     ):
@@ -232,6 +239,28 @@ def test_a_continued_adapter_keeps_its_quantization():
         "--input=parent=parent",
         "--replay=all",
     )
+
+
+def test_a_base_with_one_other_row_of_embeddings_is_refused():
+    def row_change(head):
+        head[200][1] += 0.25
+
+    tiny.model("mine")
+    job(CHATS, model={"base": "mine"})
+    run("train", "job.json", "--out", "out", "--overwrite")
+    run("generate", "out", "--prompt=Hi", "--tokens=1")
+    tiny.model("mine", head=row_change)
+    assert "other weights" in run("generate", "out", "--prompt=Hi", "--tokens=1", code=3)[1]
+
+
+def test_overwrite_replaces_only_answers_and_scores():
+    lines("prompts.jsonl", [{"prompt": "Hi"}])
+    for words in (("eval", "base", "good.jsonl"), ("generate", "base", "--prompts=prompts.jsonl")):
+        lines("lines.jsonl", CHATS)
+        assert "did not write" in run(*words, "--out=lines.jsonl", "--overwrite", code=4)[1]
+        Path("lines.jsonl").unlink()
+        for _ in range(2):
+            run(*words, "--out=lines.jsonl", "--overwrite")
 
 
 def test_init_does_not_quantize_a_tuned_base():

@@ -9,7 +9,7 @@ market_open "$1"
 same_model() { # FOLDER OPTION...: that of the job alone, and what fetch gives
     folder=$1
     shift
-    ask fetch "$job" --out "$dir/earlier" "$@" >"$dir/fetch.out" 2>&1 || fail "fetch $*: $(cat "$dir/fetch.out")"
+    ask fetch "$job" --out "$dir/earlier" --overwrite "$@" >"$dir/fetch.out" 2>&1 || fail "fetch $*: $(cat "$dir/fetch.out")"
     cmp "$dir/earlier/model.safetensors" "$dir/alone-job/$folder/model.safetensors" || fail "fetch $*: not $folder"
 }
 

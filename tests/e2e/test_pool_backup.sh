@@ -79,6 +79,23 @@ rm pool/state.db*
 refused 4 'key of another pool' broker restore backup pool
 cmp backup/broker.key earlier/broker.key || fail "a new pool has replaced the saved key"
 
+# The ledger on another disk has newer terms than the backup, and they stay.
+rm -r pool
+up --dir pool --listen "$address" --log ledger --fee 1 --notice 0
+refused 2 'ran with --log' broker backup pool old
+"$gradmill" broker backup pool old --log ledger >/dev/null || fail "no backup with --log"
+finish TERM up
+up --dir pool --fee 2
+until_true eval '"$gradmill" terms --broker "$address" --broker-key pool/broker.key.pub --key pool/broker.key | grep -q "2 *%"'
+finish TERM up
+rm -r pool
+refused 2 'ran with --log' broker restore old pool
+"$gradmill" broker restore old pool --log ledger >/dev/null || fail "no restore with --log"
+up --dir pool
+"$gradmill" terms --broker "$address" --broker-key pool/broker.key.pub --key pool/broker.key >terms.txt
+{ grep -q '2 *%' terms.txt && ! grep -q '[^0-9.]1 *%' terms.txt; } || fail "old terms are back: $(cat terms.txt)"
+finish TERM up
+
 broker_start --open
 cp -p broker.key broker
 "$gradmill" broker backup broker plain >/dev/null || fail "an ordinary broker has no backup"

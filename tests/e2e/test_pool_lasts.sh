@@ -31,7 +31,7 @@ gradmill invite | grep -q laptop.internal || fail "invite does not know the pool
 expires=$(gradmill members invitations --json | grep '"uses":100' | number_field expires)
 [ "$expires" -gt $(($(date +%s) + 7 * 86400)) ] || fail "next week's replacements cannot join"
 ! gradmill up --price 2 2>said.txt || fail "one pool runs twice"
-grep -q 'running already.*--price from its default to 2' said.txt || fail "a second up said: $(cat said.txt)"
+grep -q 'running already.*--price to 2' said.txt || fail "a second up said: $(cat said.txt)"
 
 cd home || exit 1
 up --address "$address"

@@ -47,7 +47,7 @@ worker_start house
 job_wait
 until_true own_says '"last_hour":"0\.[0-9]'
 until_true pay_agrees
-pay_rows top | grep -q '^fee 1.5% of that, which leaves you 0\.[0-9]* euros' || fail "$(own top)"
+pay_rows top | grep -q '^fee 1.5% of new work; fees leave you 0\.[0-9]* euros' || fail "$(own top)"
 [ "$(own top --json | number_field result_bytes)" -gt 0 ] || fail "no results were counted"
 
 # An owner's pause must not be ended by SIGCONT, which systemd sends after SIGTERM.

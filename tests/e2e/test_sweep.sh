@@ -65,7 +65,8 @@ until_true job_says 'go on from step 0'
 "$gradmill" submit --state saved --workers any --out moved || fail "the moved job ended with $?"
 cmp run2/model.safetensors moved/model.safetensors || fail "--state ignores --out"
 
-"$gradmill" fetch run3 --out moved 2>said.txt || fail "fetch ended with $?"
+! "$gradmill" fetch run3 --out moved || fail "another job's result is replaced"
+"$gradmill" fetch run3 --out moved --overwrite 2>said.txt || fail "fetch ended with $?"
 grep -q 'no longer stands for it' said.txt || fail "a folder is overwritten in silence"
 [ "$("$gradmill" verify moved --json | text_field job)" = "$(id_of run3)" ] || fail "verify speaks of another job than the folder's"
 

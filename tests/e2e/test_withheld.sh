@@ -40,6 +40,8 @@ say "ok: a running and a cancelled job give only confirmed steps, unless the buy
 
 worker_start house
 worker_start a
+! ask submit --state "$dir/moving" 2>/dev/null || fail "a move drops the named second key"
+rm "$dir/moving/second.txt"
 job=$(ask submit --state "$dir/moving" --json 2>/dev/null | text_field job)
 until_true job_says 'no other key is connected'
 worker_start b

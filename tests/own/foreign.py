@@ -18,7 +18,7 @@ PASSING = {
     "state/blobs/notes.txt state/new/notes.txt state/old/notes.txt config.json model.safetensors "
     "tokenizer.model prompt_defaults.json base_quantization.json Modelfile model.gguf",
     "fetch": "sites.csv adapter_model.safetensors.part model.safetensors config.json",
-    "worker": f"hub/models--me--mine/weights blobs/{HASH} host paused last-use bases private/key",
+    "worker": f"hub/models--me--mine/weights blobs/{HASH} host paused last-use bases private/mine",
     "state": f"blobs/{HASH} second.txt base.manifest",
 }
 

@@ -23,6 +23,8 @@ struct gm_own {
 #define GM_OWN_HEX4  "[0-9a-f][0-9a-f][0-9a-f][0-9a-f]"
 #define GM_OWN_HEX16 GM_OWN_HEX4 GM_OWN_HEX4 GM_OWN_HEX4 GM_OWN_HEX4
 #define GM_OWN_HASH  GM_OWN_HEX16 GM_OWN_HEX16 GM_OWN_HEX16 GM_OWN_HEX16
+/* The answers of `generate --prompts` and the scores of `eval` begin so. */
+#define GM_OWN_INDEXED_LINES "{\"index\":[0-9]*"
 
 /* Returns GM_EXISTS if an entry of the folder has a name from the list, but is not ours. It also
    removes the folder's abandoned drafts. `ctx` goes to `holds`. A missing folder passes. */

@@ -7,6 +7,7 @@
 #include "base/os/path.h"
 #include "base/plain_text.h"
 #include "base/text.h"
+#include "broker/broker.h"
 #include "call/http_options.h"
 #include "call/ssh_option.h"
 #include "cli/fields.h"
@@ -351,7 +352,8 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
         GM_TRY(gm_hosts_serve(up->processes.hosts, 0, NULL, err));
     }
     GM_TRY(unvouched_workers_note(up));
-    GM_TRY(gm_pool_save(&up->pool, err)); /* only options that have worked are remembered */
+    /* Only options that have worked are remembered. */
+    GM_TRY(gm_pool_save(&up->pool, gm_broker_kept_option, err));
     up->joined = operator_join(up);
     gm_pool_config_link_save(&up->pool);
     if (up->processes.hosts == NULL || gm_pool_option(&up->pool, "--address", NULL) != NULL)

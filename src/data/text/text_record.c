@@ -434,6 +434,9 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
     reader->record.bypasses = bypasses_template(reader, format);
     reader->noted[asks ? GM_NOTE_PROMPT_BYPASS : GM_NOTE_BYPASS] = reader->record.bypasses;
     markers_detect(reader, format);
+    reader->noted[GM_NOTE_TEMPLATE_INSIDE] = format->chat &&
+                                             !reader->noted[GM_NOTE_TEMPLATE_TWICE] &&
+                                             gm_record_messages_quote_turn_end(&reader->messages);
     reader->noted[GM_NOTE_RAW_TEXT] =
         format->kind == GM_RECORD_TEXT && gm_record_has_answer(format->source);
     reader->noted[GM_NOTE_BLANK] |= !asks && !format->chat && format->prompt != NULL &&
@@ -539,9 +542,12 @@ static enum gm_status format_encode(struct gm_record_reader *reader,
         return chat_encode(reader, format, err);
     if (reader->options.prompts)
         return prompt_encode(reader, format, err);
-    if (format->kind == GM_RECORD_TOKENS)
-        return gm_record_ids_read(format->answers[0], reader->options.vocab, &reader->record.tokens,
-                                  err);
+    if (format->kind == GM_RECORD_TOKENS) {
+        struct gm_sample_tokens *tokens = &reader->record.tokens;
+        GM_TRY(gm_record_ids_read(format->answers[0], reader->options.vocab, tokens, err));
+        reader->noted[GM_NOTE_STOP_MASKED] = gm_record_ids_mask_stop(tokens, reader->options.model);
+        return GM_OK;
+    }
     if (format->kind == GM_RECORD_PAIR)
         return text_pair_encode(reader, format, err);
     sample_set(reader, format->prompt, format->answers[0]);

@@ -81,3 +81,28 @@ enum gm_status gm_record_ids_read(const json_t *record, uint32_t vocab,
     }
     return GM_OK;
 }
+
+static bool stops_at(const struct gm_sample_tokens *tokens, size_t index,
+                     const struct gm_model_files *model)
+{
+    const uint32_t id = gm_load_u32(tokens->ids.data + sizeof id * index);
+    for (size_t i = 0; i < model->stop_count; i++) {
+        if (model->stops[i] == id)
+            return true;
+    }
+    return id == model->end;
+}
+
+bool gm_record_ids_mask_stop(const struct gm_sample_tokens *tokens,
+                             const struct gm_model_files *model)
+{
+    size_t end = tokens->learned.size_bytes;
+    while (end > 0 && tokens->learned.data[end - 1] == 0)
+        end--;
+    bool masked = tokens->ids.status == GM_OK && end < tokens->learned.size_bytes &&
+                  stops_at(tokens, end, model);
+    /* A template may write a line break after the token that ends a turn. */
+    for (size_t back = 1; back <= 2 && masked; back++)
+        masked = end >= back && !stops_at(tokens, end - back, model);
+    return masked;
+}

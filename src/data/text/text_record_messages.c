@@ -454,3 +454,19 @@ enum gm_status gm_record_system_add(struct gm_record_messages *messages, json_t 
     messages->learned.data[0] = 0;
     return GM_OK;
 }
+
+bool gm_record_messages_quote_turn_end(const struct gm_record_messages *messages)
+{
+    const struct gm_bytes end = messages->turn_end;
+    for (size_t i = 0; i < json_array_size(messages->list) && end.size_bytes > 0; i++) {
+        const json_t *message = json_array_get(messages->list, i);
+        const struct gm_bytes text = gm_json_bytes(json_object_get(message, "content"));
+        for (size_t at = 0; at + end.size_bytes <= text.size_bytes; at++) {
+            if (text.data[at] == end.data[0] &&
+                memcmp(text.data + at, end.data, end.size_bytes) == 0 &&
+                gm_json_has_role(message, "user"))
+                return true;
+        }
+    }
+    return false;
+}

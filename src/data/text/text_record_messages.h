@@ -22,6 +22,9 @@ enum gm_status gm_record_messages_add(struct gm_record_messages *messages, json_
                                       const char *role, bool learns,
                                       struct gm_error *err) GM_MUST_USE;
 
+/* Whether a user's message contains the end-of-turn token. */
+bool gm_record_messages_quote_turn_end(const struct gm_record_messages *messages);
+
 /* Whether a message, in any of the formats, has this role. */
 bool gm_record_message_is_of(const json_t *message, const char *role);
 /* Returns a copy of the message with "role" and "content" in place of ShareGPT's "from" and

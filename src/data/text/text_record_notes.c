@@ -28,6 +28,8 @@ static const char *const sentences[GM_NOTE_COUNT] = {
                          "written once",
     [GM_NOTE_NO_STOP] = "the chat template ends the answer with no special token of this "
                         "tokenizer, so the model may not learn to stop",
+    [GM_NOTE_STOP_MASKED] = "the token that ends the answer is masked, as happens where it also "
+                            "pads, so the model will not learn to stop",
     [GM_NOTE_ALPACA] = "the instruction is put into Stanford Alpaca's prompt, because the model "
                        "has no chat template",
     [GM_NOTE_BYPASS] = "the prompt is a string without the marks of the model's chat template, and "
@@ -71,6 +73,8 @@ static const char *const sentences[GM_NOTE_COUNT] = {
         "conversation as \"messages\", or cut the text before its last answer",
     [GM_NOTE_TEMPLATE_TWICE] = "the prompt has the marks of the chat template already, so the "
                                "template is applied twice. Leave out \"chat\" for such prompts",
+    [GM_NOTE_TEMPLATE_INSIDE] = "a user's message has the marks of the chat template already, so "
+                                "the template is applied twice. Give the bare texts",
     [GM_NOTE_LABEL_DOUBTFUL] =
         "a field such as \"label\" is 0, false or the like, and the record is learned like the "
         "others. If that marks it as bad, remove such records",
@@ -86,6 +90,7 @@ static const struct {
 } faults[GM_NOTE_COUNT] = {[GM_NOTE_ANSWER_CUT] = {GM_CHECK_TEMPLATE_MISMATCH, false},
                            [GM_NOTE_OPENING] = {GM_CHECK_TEMPLATE_MISMATCH, false},
                            [GM_NOTE_NO_STOP] = {GM_CHECK_NO_STOP, false},
+                           [GM_NOTE_STOP_MASKED] = {GM_CHECK_NO_STOP, true},
                            [GM_NOTE_PAIR_TURNS] = {GM_CHECK_PAIR_TURNS, false},
                            [GM_NOTE_BLANK] = {GM_CHECK_BLANK_ANSWERS, false},
                            [GM_NOTE_NAN] = {GM_CHECK_MISSING_VALUES, false},
@@ -96,7 +101,8 @@ static const struct {
                            [GM_NOTE_LABEL_BAD] = {GM_CHECK_BAD_LABELS, false},
                            [GM_NOTE_PROMPT_SOLVED] = {GM_CHECK_SOLVED_PROMPTS, true},
                            [GM_NOTE_PROMPT_ENDED] = {GM_CHECK_SOLVED_PROMPTS, false},
-                           [GM_NOTE_TEMPLATE_TWICE] = {GM_CHECK_TEMPLATE_TWICE, false}};
+                           [GM_NOTE_TEMPLATE_TWICE] = {GM_CHECK_TEMPLATE_TWICE, false},
+                           [GM_NOTE_TEMPLATE_INSIDE] = {GM_CHECK_TEMPLATE_TWICE, true}};
 
 /* The template writes no answer after a prompt, so it does not matter how it would end one. */
 static bool note_is_checked(const struct gm_record_options *options, int note)

@@ -13,6 +13,7 @@ enum gm_record_note {
     GM_NOTE_PROMPT,
     GM_NOTE_TURN_END,
     GM_NOTE_NO_STOP,
+    GM_NOTE_STOP_MASKED,
     GM_NOTE_ALPACA,
     GM_NOTE_BYPASS,
     GM_NOTE_PAIR_TURNS,
@@ -33,6 +34,7 @@ enum gm_record_note {
     GM_NOTE_PROMPT_SOLVED,
     GM_NOTE_PROMPT_ENDED,
     GM_NOTE_TEMPLATE_TWICE,
+    GM_NOTE_TEMPLATE_INSIDE,
     /* This and the next print no warning. An answer has "label": 0, which marks it as bad unless
        another label is neither 0 nor 1, and so shows that the labels are classes. */
     GM_NOTE_LABEL_ZERO,

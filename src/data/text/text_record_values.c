@@ -180,7 +180,8 @@ static const char *bad_word_find(const json_t *value)
     return number_of(value) == -1 ? "-1" : NULL;
 }
 
-/* A label that the answer repeats is a class to be learned, and no verdict on that answer. */
+/* A label that the answer repeats is a class to be learned, and no verdict on that answer. So is a
+   number beside an answer of one word, which names that class. */
 static bool label_disapproves(const json_t *value, const json_t *answer)
 {
     const json_t *last = json_array_get(answer, json_array_size(answer) - 1);
@@ -189,6 +190,8 @@ static bool label_disapproves(const json_t *value, const json_t *answer)
     if (word == NULL || text == NULL)
         return word != NULL;
     text += strspn(text, " ");
+    if (word[0] == '-' && text[strcspn(text, " .!")] == '\0')
+        return false;
     return strncasecmp(text, word, strlen(word)) != 0 || isalnum((unsigned char)text[strlen(word)]);
 }
 

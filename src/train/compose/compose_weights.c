@@ -167,7 +167,7 @@ static enum gm_status base_inspect(struct gm_composed *out, const struct gm_weig
         job->from != NULL ? gm_fingerprint_compare(base, job->model.base, job->from, notes, err)
                           : GM_OK;
     GM_TRY(status == GM_INVALID ? gm_check_refuse(GM_CHECK_OTHER_BASE, err) : status);
-    GM_TRY(gm_fingerprint_format(base, out->base_fingerprint, err));
+    GM_TRY(gm_fingerprint_format(base, job->allowed, out->base_fingerprint, err));
     return gm_untrained_rows_check(out, base, err);
 }
 

@@ -371,15 +371,16 @@ static const char *trained_base_find(const char *folder, const json_t *origin,
 }
 
 /* The fingerprint from the job's start goes first, since the base may have changed by now. */
-static enum gm_status fingerprint_write(const char *folder, const json_t *origin,
+static enum gm_status fingerprint_write(const char *folder, const struct gm_run_facts *run,
                                         const struct gm_pretrained *model, struct gm_error *err)
 {
     char path[GM_PATH_MAX], now[GM_FINGERPRINT_CHARS];
-    const char *text = json_string_value(json_object_get(origin, "base_fingerprint"));
+    const char *text = json_string_value(json_object_get(run->origin, "base_fingerprint"));
     if (text == NULL && model->weights == NULL)
         return GM_OK;
     if (text == NULL)
-        GM_TRY(gm_fingerprint_format(model->weights, now, err));
+        GM_TRY(gm_fingerprint_format(
+            model->weights, run->job != NULL ? run->job->allowed : GM_CHECKS_ALL, now, err));
     text = text != NULL ? text : now;
     return gm_file_write(gm_path_make(path, folder, gm_fingerprint_file), 0644,
                          (struct gm_bytes){(const uint8_t *)text, strlen(text)}, err);
@@ -396,7 +397,7 @@ static enum gm_status base_files_add(const char *folder, const char *base,
     if (gm_pretrained_has(folder, gm_adapter_config_file)) {
         GM_TRY(adapter_folder_finalize(folder, err));
         (void)!gm_pretrained_open(folder, base, &model, NULL);
-        status = fingerprint_write(folder, run->origin, &model, err);
+        status = fingerprint_write(folder, run, &model, err);
     }
     if (status == GM_OK && (job == NULL || job->base != NULL))
         status = gm_sentencepiece_copy(folder, job != NULL ? job->from : NULL,

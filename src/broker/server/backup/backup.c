@@ -15,6 +15,8 @@
 /* These files, called notes, each hold one path and a newline. */
 #define OF "backup-of"   /* This note in a backup names the broker's folder. */
 #define AT "last-backup" /* This note in the broker's folder names its newest backup. */
+/* A broker that runs with --log leaves this empty file in its folder. */
+#define NEEDS_LOG "needs-log"
 
 enum { NOTE_BYTES_MAX = 4096 };
 
@@ -99,6 +101,17 @@ static char *log_path(const struct gm_backup *keep)
                                     : gm_path_join(keep->folder, "log");
 }
 
+/* Without --log, the copy would lack the log's key and the newest part of the ledger. */
+static enum gm_status log_expect(const struct gm_backup *keep, const char *from,
+                                 struct gm_error *err)
+{
+    if (keep->log_folder != NULL ||
+        !gm_path_exists(gm_path_make((char[GM_PATH_MAX]){0}, from, NEEDS_LOG)))
+        return GM_OK;
+    return gm_error_set(err, GM_USAGE,
+                        "%s: this broker ran with --log, so name that folder here too", from);
+}
+
 /* ---- backup ---- */
 
 static enum gm_status backup_folder_claim(const struct gm_backup *keep, struct gm_error *err)
@@ -136,7 +149,9 @@ static enum gm_status snapshot_copy(const struct gm_snapshot *still, struct gm_b
                                     struct gm_error *err)
 {
     static const char *const parts[] = {"blobs", "fraud", "log"};
-    struct gm_link_tree tree = {.stop = keep->stop};
+    struct gm_link_tree tree = {.stop = keep->stop}, mark = {.stop = NULL};
+    GM_TRY(gm_link_tree_path_add(&mark, keep->folder, keep->backup, NEEDS_LOG, err));
+    gm_link_tree_prune(keep->folder, keep->backup, NEEDS_LOG);
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
         GM_TRY(gm_link_tree_path_add(&tree, still->folder, keep->backup, parts[i], err));
     GM_TRY(state_database_copy(still->state, keep->backup, keep->stop, err));
@@ -152,6 +167,7 @@ enum gm_status gm_broker_backup(struct gm_backup *keep, struct gm_error *err)
 {
     struct gm_snapshot still;
     struct gm_file *lock = NULL;
+    GM_TRY(log_expect(keep, keep->folder, err));
     char *log = log_path(keep);
     enum gm_status status = log == NULL ? gm_error_no_memory(err) : backup_folder_claim(keep, err);
     if (status == GM_OK)
@@ -262,6 +278,7 @@ static enum gm_status state_restore(struct gm_store *state, struct gm_backup *ke
     struct gm_link_tree tree = {.stop = keep->stop, .replaces = true};
     GM_TRY(gm_pool_files_copy(keep->backup, keep->folder, false, err));
     GM_TRY(damaged_state_move(keep->folder, err));
+    GM_TRY(gm_link_tree_path_add(&tree, keep->backup, keep->folder, NEEDS_LOG, err));
     GM_TRY(gm_link_tree_path_add(&tree, keep->backup, keep->folder, "blobs", err));
     GM_TRY(gm_link_tree_path_add(&tree, keep->backup, keep->folder, "fraud", err));
     GM_TRY(log_restore(&tree, keep, err));
@@ -304,6 +321,7 @@ enum gm_status gm_broker_restore(struct gm_backup *keep, struct gm_error *err)
 {
     struct gm_store *state = NULL;
     struct gm_file *lock = NULL;
+    GM_TRY(log_expect(keep, keep->backup, err));
     GM_TRY(backup_open(keep, &state, err));
     enum gm_status status = gm_dir_make(keep->folder, 0700, err);
     if (status == GM_OK)
