@@ -1,5 +1,5 @@
 gm_program(NAME gradmill
-  SOURCES call.c help.c fields.c figure.c json_print.c key.c main.c progress.c secrets.c
+  SOURCES call.c help.c fields.c figure.c json_print.c key.c main.c progress.c roles.c secrets.c
           join.c
           billing/account.c billing/bond.c billing/claim.c billing/credit.c billing/payout.c
           billing/settle.c billing/terms.c

@@ -6,12 +6,14 @@
 #include "base/os/process.h"
 #include "base/os/stop.h"
 #include "base/plain_text.h"
+#include "base/text.h"
 #include "call/environment.h"
 #include "call/forms.h"
 #include "call/version.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/help.h"
 #include "cli/progress.h"
+#include "cli/roles.h"
 #include "cli/secrets.h"
 #include "cli/verb.h"
 #include "message/protocol.h"
@@ -35,11 +37,36 @@ static void verb_print(const struct gm_verb *verb, FILE *stream)
     (void)fputc('\n', stream);
 }
 
+#define HEADING                                                                                    \
+    "gradmill: verifiable distributed training on idle GPUs and CPUs\n\nusage: gradmill VERB "     \
+    "[options]"
+
+static void first_screen_print(FILE *stream)
+{
+    gm_screen_say(stream, 0, HEADING);
+    (void)fputc('\n', stream);
+    gm_user_roles_print(stream);
+    (void)fputc('\n', stream);
+    gm_screen_say(
+        stream, 0,
+        "A broker's operator gives you its LINE. gradmill help ROLE lists a role's verbs, "
+        "gradmill --help lists all, and gradmill demo shows a market at work.");
+}
+
+static void role_help_print(const struct gm_user_role *role)
+{
+    gm_user_role_print(role, stdout);
+    (void)putchar('\n');
+    for (size_t i = 0; i < VERB_COUNT; i++) {
+        if (gm_text_word_find(role->verbs, verbs[i]->text.name) != NULL)
+            verb_print(verbs[i], stdout);
+    }
+    (void)puts("\ngradmill VERB --help describes a verb.");
+}
+
 static void help_print(FILE *stream)
 {
-    gm_screen_say(stream, 0,
-                  "gradmill: verifiable distributed training on idle GPUs and CPUs\n\n"
-                  "usage: gradmill VERB [options]");
+    gm_screen_say(stream, 0, HEADING);
 #define GM_VERB_GROUP(heading) (void)fprintf(stream, "\n%s:\n", heading);
 #define GM_VERB(name)          verb_print(&gm_verb_##name, stream);
 #include "cli/verbs.def"
@@ -63,6 +90,21 @@ static const struct gm_verb *verb_find(const char *name)
             return verbs[i];
     }
     return NULL;
+}
+
+static int topic_help_print(const char *topic)
+{
+    if (verb_find(topic) != NULL) {
+        gm_args_help(&verb_find(topic)->text, false, stdout);
+    } else if (gm_user_role_find(topic) != NULL) {
+        role_help_print(gm_user_role_find(topic));
+    } else {
+        gm_plain_print(stderr, "gradmill: \"%s\" is neither a verb nor one of these roles:\n\n",
+                       topic);
+        gm_user_roles_print(stderr);
+        return gm_status_exit_code(GM_USAGE);
+    }
+    return 0;
 }
 
 static void warning_print(void *ctx, const char *line)
@@ -134,15 +176,11 @@ int main(int argc, char **argv)
     }
     gm_write_signals_ignore();
     if (argc < 2) {
-        help_print(stderr);
+        first_screen_print(stderr);
         return gm_status_exit_code(GM_USAGE);
     }
-    const struct gm_verb *asked =
-        argc == 3 && strcmp(argv[1], "help") == 0 ? verb_find(argv[2]) : NULL;
-    if (asked != NULL) {
-        gm_args_help(&asked->text, false, stdout);
-        return 0;
-    }
+    if (argc == 3 && strcmp(argv[1], "help") == 0 && argv[2][0] != '-')
+        return topic_help_print(argv[2]);
     if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 ||
         strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help-all") == 0 ||
         (strcmp(argv[1], "/?") == 0 && gm_system_is_windows())) {

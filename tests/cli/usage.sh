@@ -26,7 +26,23 @@ for verb in $verbs; do
 done
 
 expect 0 'usage: gradmill train' help train
+
+# The first screen and each role's help fit 24 lines, and no verb is left without a role.
 expect 2 'usage: gradmill VERB'
+[ "$(wc -l <said.txt)" -le 23 ] || fail "the first screen is too long"
+roles=$(grep -B1 '^   *gradmill ' said.txt | sed -n 's/^\([a-z][a-z]*\)  .*/\1/p')
+for role in $roles; do
+    expect 0 "^$role " help "$role"
+    [ "$(wc -l <said.txt)" -le 23 ] || fail "the help for a $role does not fit a screen"
+    command=$(sed -n 's/^   *gradmill //p' said.txt)
+    sed -n 's/^  \([a-z][a-z]*\)  *[a-z].*/\1/p' said.txt | tee -a served.txt | grep -qx "${command%% *}" ||
+        fail "the first command of a $role is not among its verbs"
+    # shellcheck disable=SC2086 # words
+    expect 0 "usage: gradmill ${command%% *}" $command --help
+done
+[ "$(sort -u served.txt)" = "$defined" ] || fail "the roles have only $(sort -u served.txt)"
+expect 2 'neither a verb nor one of these roles' help renter
+
 expect 2 'unknown verb "trian"' trian
 expect 0 '^gradmill [0-9]' --version
 expect 2 'unexpected argument "two"' train one two --out here
