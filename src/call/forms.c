@@ -40,7 +40,7 @@ static const struct row {
     {"price", "with --json", "--csv"},
     {"price", "without REPORT", "--trust --policy --csv"},
     {"selftest", "with --for", "--report --profile --quick --full --seed --only --bench"},
-    {"service", "without install", "all but"},
+    {"service", "without install or set", "all but --json"},
     {"service", "without --http", "--http-token"},
     {"simulate", "without --liars", "--forged"},
     {"status", "with --worker", MARKET},

@@ -171,8 +171,7 @@ static enum gm_status devices_open(struct run *run, struct gm_error *err)
     GM_TRY(gm_devices_open_for_worker(&run->worker->args, gm_call_device_notes(run->call),
                                       &run->devices, err));
     GM_TRY(slots_check(run, run->devices.count, err));
-    gm_gpu_idle_tell(&run->worker->args, gm_call_device_notices(run->call),
-                     (struct gm_gpu_idle){.why = "no GPU is lent unasked", .lends = true});
+    gm_gpu_unlent_tell(&run->worker->args, gm_call_device_notices(run->call), &run->devices);
     missing_gpu_warn(run);
     GM_TRY(gm_devices_drop_failed(&run->devices, gm_call_device_notices(run->call), err));
     for (uint32_t i = 0; i < run->devices.count; i++)

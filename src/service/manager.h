@@ -24,7 +24,8 @@ struct gm_service {
     struct gm_args args;
     struct gm_buf env;
     struct gm_names kept; /* holds the words of the earlier installation's options */
-    bool names_devices;   /* The owner has chosen the devices, now or earlier. */
+    bool only_changes;    /* The command is `service set`. */
+    bool has_default_device;
     char policy_folder[GM_PATH_MAX];
     char needs[GM_SERVICE_NEEDS_SIZE];
     /* the names of the devices that lack a sensor which one of the owner's limits needs */

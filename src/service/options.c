@@ -130,7 +130,7 @@ static enum gm_status values_check(const struct gm_args *args, struct gm_error *
     return GM_OK;
 }
 
-enum gm_status gm_service_options_complete(struct gm_args *args, bool has_gpu, struct gm_error *err)
+enum gm_status gm_service_options_complete(struct gm_args *args, struct gm_error *err)
 {
     for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++) {
         if (!gm_args_has(args, defaults[i].opposite)) {
@@ -145,8 +145,6 @@ enum gm_status gm_service_options_complete(struct gm_args *args, bool has_gpu, s
         if (args->from_environment[i])
             GM_TRY(gm_args_default(args, args->text->options[i].name, args->values[i], err));
     }
-    if (!gm_args_has(args, "--device") && !gm_args_has(args, "--backend"))
-        GM_TRY(gm_args_default(args, "--device", has_gpu ? "gpus" : "cpu", err));
     return values_check(args, err);
 }
 

@@ -27,8 +27,7 @@ enum gm_status gm_service_options_keep(struct gm_args *args, const struct gm_nam
                                        bool with_device, struct gm_error *err) GM_MUST_USE;
 /* Adds the service's defaults and the options set by environment variables to `args`, so that
    `args->repeats` lists the worker's whole command line. It is pure. */
-enum gm_status gm_service_options_complete(struct gm_args *args, bool has_gpu,
-                                           struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_service_options_complete(struct gm_args *args, struct gm_error *err) GM_MUST_USE;
 /* Replaces all values of an option by `value`, or removes the option if that is NULL. */
 enum gm_status gm_service_option_set(struct gm_args *args, const char *name, const char *value,
                                      struct gm_error *err) GM_MUST_USE;

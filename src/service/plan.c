@@ -3,27 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backend/share.h"
 #include "base/file.h"
 #include "base/os/machine.h"
 #include "base/text.h"
+#include "device/groups.h"
 #include "service/command.h"
 #include "service/options.h"
 #include "service/service.h"
 #include "service/texts.h"
-
-static bool machine_has_gpu(void)
-{
-    struct gm_device_list list = {.count = 0};
-    struct gm_error ignored;
-    if (gm_backend_probe_all(&list, NULL, &ignored) != GM_OK)
-        return false;
-    for (uint32_t i = 0; i < list.count; i++) {
-        if (!gm_device_is_processor(&list.devices[i]))
-            return true;
-    }
-    return false;
-}
 
 /* ---- the broker and the key ---- */
 
@@ -180,7 +167,11 @@ static enum gm_status earlier_options_keep(struct gm_service *service, struct gm
     if (gm_args_has(&service->args, "--reset") ||
         !gm_service_env_get(env, "GRADMILL_JOIN", text, sizeof text))
         return GM_OK;
-    const bool with_device = !gm_service_env_get(env, GM_SERVICE_DEFAULT_DEVICE, text, sizeof text);
+    /* An installation chooses a default device anew, since a card may have been added. */
+    service->has_default_device =
+        gm_service_env_get(env, GM_SERVICE_DEFAULT_DEVICE, text, sizeof text) &&
+        !gm_args_chosen(&service->args, "--device") && !gm_args_chosen(&service->args, "--backend");
+    const bool with_device = service->only_changes || !service->has_default_device;
     (void)gm_service_env_get(env, "OPTIONS", text, sizeof text);
     if (gm_service_options_split(text, &service->kept) != GM_OK)
         return gm_error_no_memory(err);
@@ -195,9 +186,12 @@ enum gm_status gm_service_settings_resolve(struct gm_service *service, const str
     service->args = *args;
     GM_TRY(earlier_options_keep(service, err));
     GM_TRY(broker_choose(service, line, err));
-    service->names_devices =
-        gm_args_has(&service->args, "--device") || gm_args_has(&service->args, "--backend");
-    GM_TRY(gm_service_options_complete(&service->args, machine_has_gpu(), err));
+    GM_TRY(gm_service_options_complete(&service->args, err));
+    if (!gm_args_has(&service->args, "--device") && !gm_args_has(&service->args, "--backend")) {
+        service->has_default_device = true;
+        GM_TRY(gm_args_default(&service->args, "--device",
+                               gm_device_provider_default(&service->args), err));
+    }
     GM_TRY(paths_make_absolute(service, err));
     policy_folder_choose(service, gm_args_has(args, "--policy"));
     return GM_OK;

@@ -246,7 +246,7 @@ static enum gm_status env_write(struct gm_service *service, struct gm_error *err
     gm_buf_init(&options, GM_SERVICE_FILE_BYTES);
     gm_service_options_write(&options, &service->args, own, gm_service_option_quoted_append);
     variable_set(service, GM_SERVICE_REMOVED, NULL);
-    variable_set(service, GM_SERVICE_DEFAULT_DEVICE, service->names_devices ? NULL : "1");
+    variable_set(service, GM_SERVICE_DEFAULT_DEVICE, service->has_default_device ? "1" : NULL);
     variable_set(service, GM_SERVICE_POLICY_FOLDER,
                  service->policy_folder[0] != '\0' ? service->policy_folder : NULL);
     variable_set(service, "OPTIONS", gm_service_buf_string(&options));
@@ -438,7 +438,6 @@ enum gm_status gm_service_change_resolve(struct gm_service *service, const struc
                                          struct gm_error *err)
 {
     static const char *const fixed[] = {"--join", "--broker", "--broker-key", "--key", "--name"};
-    char earlier[GM_SERVICE_FILE_BYTES], device[GM_PATH_MAX] = "";
     struct gm_args change = *args;
     GM_TRY(installed_require(service, err));
     for (size_t i = 0; i < sizeof fixed / sizeof *fixed; i++) {
@@ -447,17 +446,13 @@ enum gm_status gm_service_change_resolve(struct gm_service *service, const struc
                                 fixed[i]);
         GM_TRY(gm_service_option_set(&change, fixed[i], NULL, err));
     }
-    GM_TRY(gm_service_settings_resolve(service, &change, NULL, err));
     /* The test under load is repeated only if the devices may be others. */
-    (void)gm_service_env_get(gm_service_buf_string(&service->env), "OPTIONS", earlier,
-                             sizeof earlier);
-    gm_text_append(
-        device, sizeof device, "--device %s",
-        gm_args_has(&service->args, "--device") ? gm_args_value(&service->args, "--device") : "");
-    return gm_args_chosen(args, "--device") || gm_args_chosen(args, "--backend") ||
-                   strstr(earlier, device) == NULL
-               ? GM_OK
-               : gm_args_default(&service->args, "--test-for", "0", err);
+    if (!gm_args_chosen(args, "--device") && !gm_args_chosen(args, "--backend") &&
+        !gm_service_option_is_unset(args, "--device") &&
+        !gm_service_option_is_unset(args, "--backend") && !gm_args_has(args, "--reset"))
+        GM_TRY(gm_args_default(&change, "--test-for", "0", err));
+    service->only_changes = true;
+    return gm_service_settings_resolve(service, &change, NULL, err);
 }
 
 enum gm_status gm_service_start(struct gm_service *service, struct gm_error *err)

@@ -228,9 +228,6 @@ static enum gm_status service_run(const struct gm_args *args, struct gm_error *e
     const char *form = args->operands[0];
     if (strcmp(form, "install") == 0 || (strcmp(form, "set") == 0 && args->operand_count == 1))
         return service_change(args, install, err);
-    if (gm_text_word_find("status start", form) != NULL &&
-        args->repeat_count > (size_t)gm_args_has(args, "--json"))
-        return gm_error_set(err, GM_USAGE, "%s takes only --json: use gradmill service set", form);
     if (strcmp(form, "status") == 0 && args->operand_count == 1)
         return status_show(args, err);
     if (strcmp(form, "start") == 0 && args->operand_count == 1)
