@@ -43,6 +43,8 @@ service_has_ended() { ! service_do is-active >/dev/null; }
 
 expect 0 'Iris(R) Xe' devices --no-test
 ! grep Direct3D "$dir/said.log" || fail "the card is listed twice"
+expect 0 'Iris[^}]*"ruled_out":true' devices --no-test --json
+said 'Fake 0[^}]*"compute_units"[^}]*"ruled_out":false'
 prices cuda:0
 said 'Iris(R) Xe.* is left out: it cannot compute exact results'
 prices 'cpu cuda:0' --device all --threads 1
