@@ -175,6 +175,11 @@ class Broker(Closing):
         call("broker_ledger", self._handle, None, options(settings), listener=events.append)
         return [event for event in events if event["event"] == "entry"]
 
+    def statement(self, first: str | None = None, last: str | None = None) -> Record:
+        """Sums up your ledger entries from one day or month to another, such as "2027-01"."""
+        period = options({"from": first, "to": last})
+        return dict(call("broker_ledger", self._handle, None, period)["statement"])
+
     def offers(self) -> list[Record]:
         """The devices that can be rented, as `gradmill offers --json` lists them."""
         return list(call("broker_offers", self._handle)["offers"])

@@ -36,11 +36,16 @@ gradmill_status gradmill_broker_credit(gradmill_context *context, gradmill_broke
                              gm_billing_credits_move);
 }
 
+const struct gm_option gm_debit_options[] = {GM_DEBIT_OPTIONS, {NULL, NULL, NULL, NULL}};
+
 gradmill_status gradmill_broker_debit(gradmill_context *context, gradmill_broker *broker,
                                       const char *key, const char *credits,
                                       gradmill_options options)
 {
-    return gm_buyer_run_with(context, broker, "debit", gm_credit_options, options, key, credits,
+    if (key == NULL && credits == NULL)
+        return gm_buyer_run(context, broker, "debit", gm_debit_options, options, NULL,
+                            gm_billing_credits_move);
+    return gm_buyer_run_with(context, broker, "debit", gm_debit_options, options, key, credits,
                              gm_billing_credits_move);
 }
 

@@ -2,7 +2,7 @@
 #include "api/hardware_options.h"
 #include "api/market_options.h"
 #include "diagnostics/calls.h"
-#include "provider/calls.h"
+#include "provider/broker_ranking.h"
 
 const struct gm_option gm_devices_options[] = {GM_DEVICES_LIST_OPTIONS, {NULL, NULL, NULL, NULL}};
 
@@ -23,6 +23,5 @@ const struct gm_option gm_price_options[] = {GM_PRICE_OPTIONS, {NULL, NULL, NULL
 
 gradmill_status gradmill_price(gradmill_context *context, gradmill_options options)
 {
-    return gm_call_run(context, "price", gm_price_options, options, gm_provider_earnings_estimate,
-                       NULL);
+    return gm_call_run(context, "price", gm_price_options, options, gm_provider_brokers_rank, NULL);
 }

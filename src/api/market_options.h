@@ -12,7 +12,10 @@
     {"--keep", "DIR",                                                                              \
      "write every entry into DIR as the broker signed it; gradmill log verify --entries "          \
      "finds them in the transparency log",                                                         \
-     NULL}
+     NULL},                                                                                        \
+    {"--from", "DATE", "make a statement from this day or month on, such as 2027-01 (UTC)", NULL}, \
+    {"--to", "DATE", "make a statement up to the end of this day or month", NULL},                 \
+    {"--all", NULL, "as the operator, list the balances of all keys, and what each is due", NULL}
 #define GM_BOND_OPTIONS                                                                            \
     {"--back", NULL, "unstake: AMOUNT is returned after 14 days; 0 cancels the request", NULL},    \
     GM_ID_OPTION
@@ -20,6 +23,10 @@
     {"--note", "TEXT", "a note for the ledger entry, such as an invoice number (up to 63 bytes)",  \
      NULL},                                                                                        \
     GM_ID_OPTION
+#define GM_DEBIT_OPTIONS                                                                           \
+    {"--from", "FILE", "book each payment in this file of gradmill account --all --csv, once",     \
+     NULL},                                                                                        \
+    GM_CREDIT_OPTIONS
 #define GM_PAYOUT_OPTIONS                                                                          \
     {"--chain", "CHAIN", "the chain id of an EVM chain (8453 is Base), or solana", NULL}
 #define GM_SETTLE_OPTIONS                                                                          \
@@ -43,14 +50,14 @@
 #define GM_PRICE_OPTIONS                                                                           \
     {"--join", "LINE",                                                                             \
      "instead of --broker and --broker-key: an invitation, which is not used up, or the "          \
-     "broker's line", NULL},                                                                       \
+     "broker's line; several are ranked by what this machine would earn", NULL},                   \
     GM_MARKET_OPTIONS, GM_DEVICES_OPTIONS, GM_ENERGY_OPTIONS
 /* clang-format on */
 
 /* Each table belongs to the library function whose name ends in the same word, such as
    gm_bond_options to gradmill_broker_bond. gm_account_options is for gradmill_broker_ledger. */
 extern const struct gm_option gm_budget_options[], gm_account_options[], gm_bond_options[],
-    gm_credit_options[], gm_payout_options[], gm_settle_options[], gm_terms_options[],
-    gm_invite_options[], gm_join_options[], gm_price_options[];
+    gm_credit_options[], gm_debit_options[], gm_payout_options[], gm_settle_options[],
+    gm_terms_options[], gm_invite_options[], gm_join_options[], gm_price_options[];
 
 #endif

@@ -39,12 +39,14 @@ enum gm_status gm_billing_credits_move(struct gm_buyer *buyer, struct gm_error *
     struct gm_msg_credit *credit = &request.credit;
     struct gm_order order = {.name = gm_args_given(args, "--id"), .credit = credit};
     struct gm_key_public key;
+    credit->out = strcmp(args->text->name, "debit") == 0;
+    if (credit->out && gm_args_given(args, "--from") != NULL)
+        return gm_billing_payments_book(buyer, err);
     if (buyer->operand == NULL)
         return gm_error_set(err, GM_USAGE, "the key is NULL");
     GM_TRY(gm_market_key_find(&buyer->market, buyer->operand, &key, err));
     GM_TRY(gm_text_credits("AMOUNT", buyer->value, &credit->nano, err));
     memcpy(credit->key, key.bytes, GM_KEY_BYTES);
-    credit->out = strcmp(args->text->name, "debit") == 0;
     credit->note = gm_message_text(note == NULL ? "" : note);
     GM_TRY(gm_order_begin_and_send(&buyer->market, &order, &request, credit->request, err));
     return gm_call_result(buyer->call,

@@ -8,41 +8,20 @@
 #include "base/text.h"
 #include "billing/calls.h"
 #include "billing/earnings_view.h"
+#include "billing/statement.h"
 #include "buyer/buyer.h"
 #include "buyer/job_json.h"
 #include "client/account/members.h"
+#include "client/terms.h"
 #include "trust/token/token_folder.h"
 #include "trust/token/token_posting.h"
 
 struct account {
     struct gm_call *call;
-    struct gm_key_public key;
-    bool is_operator;
+    struct gm_statement statement;
     const char *keep; /* the folder in which to save the signed entries, or NULL */
+    json_t *balance;  /* The call owns this result. */
 };
-
-/* Returns a ledger entry's net effect on the account. Pay in escrow counts as belonging to the key.
-   For the broker's own key, the account is the operator's. */
-static int64_t net_change_nano(const struct account *account,
-                               const struct gm_posting_token *posting)
-{
-    const struct gm_account own[] = {
-        gm_account_make(GM_ACCOUNT_FREE, account->key.bytes),
-        gm_account_make(GM_ACCOUNT_HELD, account->key.bytes),
-        gm_account_make(GM_ACCOUNT_OPERATOR, NULL),
-    };
-    const size_t first = account->is_operator ? 2 : 0;
-    const size_t end = account->is_operator ? 3 : 2;
-    int64_t sum = 0;
-    for (uint32_t i = 0; i < posting->move_count; i++) {
-        const struct gm_posting_move *move = &posting->moves[i];
-        for (size_t j = first; j < end; j++) {
-            sum += gm_account_compare(&move->to, &own[j]) == 0 ? (int64_t)move->nano : 0;
-            sum -= gm_account_compare(&move->from, &own[j]) == 0 ? (int64_t)move->nano : 0;
-        }
-    }
-    return sum;
-}
 
 /* Saves a signed ledger entry as a file of its own, since the transparency log refers to each entry
    separately. */
@@ -65,33 +44,35 @@ static enum gm_status posting_report(void *ctx, const char *file, struct gm_byte
                                      struct gm_error *err)
 {
     static const uint8_t none[GM_TOKEN_ID_BYTES];
-    const struct account *account = ctx;
-    char when[GM_TEXT_TIME_CHARS], amount[GM_TEXT_CREDITS_CHARS];
+    struct account *account = ctx;
+    char when[GM_TEXT_TIME_CHARS];
     struct gm_posting_token posting;
     (void)file;
     if (atomic_load(account->call->cancelled))
         return GM_CANCELLED;
     GM_TRY(gm_posting_token_open(&posting, token, err));
+    int64_t change_nano;
+    if (!gm_statement_add(&account->statement, &posting, &change_nano))
+        return GM_OK;
     GM_TRY(posting_save(account, posting.number, token, err));
-    const int64_t change = net_change_nano(account, &posting);
     const size_t job_bytes = memcmp(posting.job, none, sizeof none) != 0 ? GM_ID_BYTES : 0;
-    (void)gm_text_from_credits(amount, change < 0 ? (uint64_t)-change : (uint64_t)change);
-    json_t *entry = json_pack(
-        "{s:s, s:I, s:s, s:s, s:s+, s:o, s:o}", "event", "entry", "number",
-        (json_int_t)posting.number, "time", gm_text_from_time(when, posting.issued_s), "kind",
-        gm_posting_kind_name(posting.kind), "credits", change < 0 ? "-" : "", amount, "job",
-        gm_json_hex(posting.job, job_bytes), "note", gm_text_json(posting.note));
+    json_t *entry =
+        json_pack("{s:s, s:I, s:s, s:s, s:o, s:o, s:o, s:s}", "event", "entry", "number",
+                  (json_int_t)posting.number, "time", gm_text_from_time(when, posting.issued_s),
+                  "kind", gm_posting_kind_name(posting.kind), "credits",
+                  gm_signed_credits_json(change_nano), "job", gm_json_hex(posting.job, job_bytes),
+                  "note", gm_text_json(posting.note), "item", gm_statement_item_of(&posting));
     gm_call_event_emit(account->call, entry);
     return entry != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
 /* Sends an event for each of the account's ledger entries, which the broker returns page by
    page. */
-static enum gm_status entries_report(struct account *account, struct gm_market *market,
-                                     struct gm_error *err)
+static enum gm_status entries_report(struct gm_market *market, void *ctx, struct gm_error *err)
 {
+    struct account *account = ctx;
     struct gm_message request = {.type = GM_MESSAGE_ACCOUNT_ASK};
-    memcpy(request.account_ask.key, account->key.bytes, GM_KEY_BYTES);
+    memcpy(request.account_ask.key, account->statement.key.bytes, GM_KEY_BYTES);
     for (;;) {
         struct gm_reply reply;
         GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_ACCOUNT, &reply, err));
@@ -109,7 +90,7 @@ static enum gm_status entries_report(struct account *account, struct gm_market *
 
 /* Reports the balance, summed over all partitions. If several of them add a remark about the
    account, only the last is kept. */
-static enum gm_status balance_report(const struct account *account, struct gm_market *market,
+static enum gm_status balance_report(struct account *account, struct gm_market *market,
                                      struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_ACCOUNT_ASK, .account_ask.first = UINT64_MAX};
@@ -117,7 +98,7 @@ static enum gm_status balance_report(const struct account *account, struct gm_ma
     struct gm_earned pay;
     uint64_t free_nano = 0;
     char text[GM_WIRE_TEXT_MAX + 1] = "";
-    memcpy(request.account_ask.key, account->key.bytes, GM_KEY_BYTES);
+    memcpy(request.account_ask.key, account->statement.key.bytes, GM_KEY_BYTES);
     while (gm_market_tour_next(market, &tour)) {
         struct gm_reply reply;
         GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_ACCOUNT, &reply, err));
@@ -129,31 +110,45 @@ static enum gm_status balance_report(const struct account *account, struct gm_ma
         gm_reply_fini(&reply);
     }
     GM_TRY(gm_market_tour_end(&tour, err));
-    GM_TRY(gm_market_earnings_get(market, &account->key, &pay, err));
+    GM_TRY(gm_market_earnings_get(market, &account->statement.key, &pay, err));
     json_t *balance =
         json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "event", "account", "key",
-                  gm_json_hex(account->key.bytes, GM_KEY_BYTES), "free", gm_credits_json(free_nano),
-                  "held", gm_credits_json(pay.held_nano), "earned", gm_credits_json(pay.total_nano),
-                  "currency", gm_text_json(pay.currency), "earnings", gm_earnings_json(&pay, ""),
-                  "text", gm_text_json(text));
+                  gm_json_hex(account->statement.key.bytes, GM_KEY_BYTES), "free",
+                  gm_credits_json(free_nano), "held", gm_credits_json(pay.held_nano), "earned",
+                  gm_credits_json(pay.total_nano), "currency", gm_text_json(pay.currency),
+                  "earnings", gm_earnings_json(&pay, ""), "text", gm_text_json(text));
+    if (account->statement.is_operator)
+        (void)json_object_set_new(balance, "operator", json_true());
+    account->balance = balance;
     gm_call_event_emit(account->call, json_incref(balance));
     return gm_call_result(account->call, balance, err);
 }
 
 enum gm_status gm_billing_ledger_read(struct gm_buyer *buyer, struct gm_error *err)
 {
+    const struct gm_args *args = &buyer->call->args;
+    const char *from = gm_args_given(args, "--from"), *to = gm_args_given(args, "--to");
     struct gm_market *market = &buyer->market;
-    struct gm_market_tour tour = {0};
     struct account account = {.call = buyer->call,
-                              .key = market->key.public_key,
-                              .keep = gm_args_value(&buyer->call->args, "--keep")};
+                              .statement.key = market->key.public_key,
+                              .keep = gm_args_value(args, "--keep")};
+    struct gm_statement *statement = &account.statement;
+    if (gm_args_given(args, "--all") != NULL)
+        return buyer->operand == NULL && from == NULL && to == NULL
+                   ? gm_billing_balances_list(buyer, err)
+                   : gm_error_set(err, GM_USAGE,
+                                  "--all lists the present balances of all keys, and takes no KEY, "
+                                  "--from or --to");
+    GM_TRY(gm_statement_period_set(statement, from, to, err));
     if (buyer->operand != NULL)
-        GM_TRY(gm_market_key_find(market, buyer->operand, &account.key, err));
-    account.is_operator = gm_key_public_equal(&account.key, &market->broker);
+        GM_TRY(gm_market_key_find(market, buyer->operand, &statement->key, err));
+    statement->is_operator = gm_key_public_equal(&statement->key, &market->broker);
     if (account.keep != NULL)
         GM_TRY(gm_dir_make(account.keep, 0755, err));
     GM_TRY(balance_report(&account, market, err));
-    while (gm_market_tour_next(market, &tour))
-        GM_TRY(entries_report(&account, market, err));
-    return gm_market_tour_end(&tour, err);
+    GM_TRY(gm_market_partitions_ask(market, entries_report, &account, err));
+    return json_object_set_new(account.balance, "statement",
+                               gm_statement_json(statement, gm_market_currency(market))) == 0
+               ? GM_OK
+               : gm_error_no_memory(err);
 }

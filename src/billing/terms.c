@@ -77,7 +77,11 @@ static enum gm_status terms_report(struct gm_buyer *buyer, const struct gm_msg_p
     GM_TRY(gm_market_terms_get(market, &terms, err));
     json_t *result = terms_json(&terms, gm_market_currency(market), proposed->lacking);
     GM_TRY(gm_call_result(buyer->call, result, err));
-    (void)json_object_set_new(result, "signed", json_false());
+    (void)json_object_update_new(
+        result,
+        json_pack("{s:b, s:o, s:o, s:o, s:o}", "signed", 0, "message", gm_text_json(terms.message),
+                  "contact", gm_text_json(terms.contact), "recommended_version",
+                  gm_text_json(terms.version), "recommended_url", gm_text_json(terms.version_url)));
     if (proposed->token.size_bytes == 0)
         return GM_OK;
     GM_TRY(gm_token_text_open(&text, proposed->token, err));

@@ -1,7 +1,7 @@
 gm_library(NAME gm_broker FOLDER broker
   SOURCES broker.c decode.c flush.c heartbeat.c hello.c options.c partitions.c restore.c
     migrate.c migrate_19.c migrate_21.c migrate_protocol.c
-    billing/anonymous.c billing/origin.c
+    billing/anonymous.c billing/model_pay.c billing/origin.c
     billing/stake.c billing/budget.c billing/credits.c billing/history.c billing/income.c billing/ledger.c
     billing/pay.c billing/payout.c billing/price.c billing/request.c billing/settle.c billing/terms.c
     devices/base_allowance.c devices/choice.c devices/clones.c devices/fit.c devices/groups.c devices/pairs.c devices/rate.c devices/second_key.c
@@ -13,7 +13,7 @@ gm_library(NAME gm_broker FOLDER broker
     members/requests.c members/rules.c
     report/curve.c report/explain.c report/info.c report/listing.c report/metrics.c report/offers.c
     report/operator.c report/overview.c report/rounds.c report/segments.c report/standing.c report/supply.c
-    report/tables.c report/timeline.c
+    report/balances.c report/public.c report/tables.c report/timeline.c
     schedule/ask.c schedule/expiry.c schedule/grant.c schedule/missing.c schedule/partition_work.c schedule/pick.c
     schedule/progress.c schedule/quota.c schedule/reserve.c schedule/share_requests.c schedule/stage.c
     schedule/retention.c schedule/submit.c

@@ -37,6 +37,7 @@
 #include "broker/migrate.h"
 #include "broker/options.h"
 #include "broker/partitions.h"
+#include "broker/report/balances.h"
 #include "broker/report/explain.h"
 #include "broker/report/info.h"
 #include "broker/report/offers.h"
@@ -166,6 +167,9 @@ void gm_broker_free(struct gm_broker *broker)
         gm_mem_free(broker->ledger.debts[i]);
     gm_mem_free(broker->ledger.debts);
     gm_mem_free(broker->ledger.orders);
+    for (size_t i = 0; i < broker->ledger.model_count; i++)
+        gm_mem_free(broker->ledger.models[i]);
+    gm_mem_free(broker->ledger.models);
     gm_mem_free(broker->parked);
     gm_mem_free(broker->disputes);
     gm_broker_members_free(broker);
@@ -281,6 +285,8 @@ static enum gm_status money_request(struct gm_broker *broker, const struct gm_me
                                             : gm_broker_budget(broker, &message->budget);
     case GM_MESSAGE_ACCOUNT_ASK:
         return gm_broker_account_ask(broker, &message->account_ask);
+    case GM_MESSAGE_BALANCES_ASK:
+        return gm_broker_balances_ask(broker, &message->balances_ask);
     case GM_MESSAGE_EARNINGS_ASK:
         return gm_broker_earnings_ask(broker, &message->earnings_ask);
     case GM_MESSAGE_LOAD_ASK:

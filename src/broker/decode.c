@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "broker/billing/ledger.h"
+#include "broker/billing/model_pay.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/stake.h"
 #include "broker/jobs/loss_curve.h"
@@ -249,6 +250,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_FEED] = gm_broker_feed_load,
         [GM_ENTRY_DISPUTE] = gm_broker_dispute_record_load,
         [GM_ENTRY_OPTIONS] = gm_broker_options_load,
+        [GM_ENTRY_MODEL_PAY] = gm_broker_model_pay_load,
         [GM_ENTRY_RESTORED] = gm_broker_restored_load,
         [GM_ENTRY_BAN_DUE] = gm_broker_ban_due_load,
     };

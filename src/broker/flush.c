@@ -1,5 +1,6 @@
 #include <assert.h>
 
+#include "broker/billing/model_pay.h"
 #include "broker/flush.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/members/records.h"
@@ -215,6 +216,7 @@ static enum gm_status all_put(struct flush *f)
     TABLE_PUT(f, broker->ledger.debts, broker->ledger.debt_count);
     TABLE_PUT(f, broker->ledger.orders, broker->ledger.order_count);
     GM_TRY(gm_broker_dispute_records_snapshot(broker, f->out));
+    GM_TRY(gm_broker_model_pay_snapshot(broker, f->out));
     GM_TRY(gm_broker_options_snapshot(broker, f->out));
     return gm_broker_members_snapshot(broker, f->out);
 }

@@ -53,7 +53,7 @@ static enum gm_status credit_request_serve(struct gm_broker *broker,
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &want->key));
     const uint64_t nano = gm_u64_min(there, want->nano);
     const uint64_t unpaid_nano = gm_broker_unpaid_nano(broker, &want->key);
-    GM_TRY(credits_post(broker, &want->key, nano, true, "to the broker at desk ", partition));
+    GM_TRY(credits_post(broker, &want->key, nano, true, "to " GM_NOTE_PARTITION, partition));
     return transfer_send(broker, &want->key, nano,
                          unpaid_nano - gm_broker_unpaid_nano(broker, &want->key), partition);
 }
@@ -79,7 +79,7 @@ static enum gm_status transfer_credit(struct gm_broker *broker, const struct gm_
         return transfer_send(broker, &given->key, nano, unpaid_nano, partition);
     GM_TRY(
         credits_post(broker, &given->key, unpaid_nano, false, GM_BROKER_NOTE_EARNINGS, partition));
-    return credits_post(broker, &given->key, nano - unpaid_nano, false, "from the broker at desk ",
+    return credits_post(broker, &given->key, nano - unpaid_nano, false, "from " GM_NOTE_PARTITION,
                         partition);
 }
 

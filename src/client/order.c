@@ -174,7 +174,7 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
     const enum gm_status status =
         gm_transfer_ask(&transfer, GM_PORT_CONTROL, request, expected, reply, err);
     gm_client_pin(market->client, 0);
-    if (status == GM_OK && order->repeated)
+    if (status == GM_OK && order->repeated && !order->from_file)
         user_notify(market, market->attends
                                 ? "attaches to its job, which was booked before"
                                 : "this id was booked before, and was not booked again");
@@ -188,7 +188,10 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
     return gm_error_at(err, status,
                        UNKNOWN_TEXT "; it is safe to "
                                     "repeat the command with %s%s",
-                       order->name != NULL ? "the same --id" : "--id ", order->drawn);
+                       order->from_file      ? "the same file"
+                       : order->name != NULL ? "the same --id"
+                                             : "--id ",
+                       order->drawn);
 }
 
 enum gm_status gm_order_begin_and_send(struct gm_market *market, struct gm_order *order,

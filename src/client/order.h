@@ -15,6 +15,7 @@ struct gm_order {
     bool here;          /* Send a new request to the partition that answers first. */
     /* The credit that is requested, for warning of a duplicate note. NULL for other requests. */
     const struct gm_msg_credit *credit;
+    bool from_file; /* `name` comes from a row of a file, and the caller reports a repetition. */
 
     /* Set by gm_order_begin. */
     struct gm_request_id id;

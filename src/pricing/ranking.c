@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/buf_print.h"
 #include "base/mem.h"
 #include "base/plain_text.h"
 #include "base/text.h"
@@ -223,21 +224,6 @@ enum gm_status gm_ranking_sort(struct gm_ranking *ranking)
 
 /* ---- CSV ---- */
 
-/* A spreadsheet evaluates a cell that begins with = + - or @, even if it is quoted, unless an
-   apostrophe comes first. Where the semicolon is the separator, a cell also begins after each. */
-static void csv_escaped_put(struct gm_buf *out, const char *text)
-{
-    bool begins = true;
-    for (const char *c = text; *c != '\0'; c++) {
-        if (begins && strchr("=+-@", *c) != NULL)
-            gm_buf_text_append(out, "'");
-        if (*c == '"')
-            gm_buf_text_append(out, "\"");
-        gm_buf_append(out, c, 1);
-        begins = *c == ';' || (begins && (*c == ' ' || *c == '"'));
-    }
-}
-
 static void cell_put(struct gm_buf *out, const json_t *value)
 {
     char number[32];
@@ -249,10 +235,10 @@ static void cell_put(struct gm_buf *out, const json_t *value)
     } else if (!json_is_null(value)) {
         gm_buf_text_append(out, "\"");
         if (json_is_string(value))
-            csv_escaped_put(out, json_string_value(value));
+            gm_buf_csv_escaped_append(out, json_string_value(value));
         for (size_t i = 0; i < json_array_size(value); i++) {
             gm_buf_text_append(out, i > 0 ? " | " : "");
-            csv_escaped_put(out, json_string_value(json_array_get(value, i)));
+            gm_buf_csv_escaped_append(out, json_string_value(json_array_get(value, i)));
         }
         gm_buf_text_append(out, "\"");
     }

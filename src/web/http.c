@@ -172,12 +172,13 @@ static void answer_make(const struct gm_http *http, void *connection, const char
 {
     if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
         refuse(answer, 405, "this server is read-only\n");
-    else if (!is_public(http, path) && !request_has_token(http, connection))
+    else if (is_public(http, path) || request_has_token(http, connection))
+        http->config.serve(http->config.ctx, path, answer);
+    else if (http->config.guest_serve == NULL ||
+             !http->config.guest_serve(http->config.ctx, path, answer))
         refuse(answer, 401,
                "a token is needed: http://.../?token=...; it is in page.token in the "
                "folder of --dir, or in the file of --http-token\n");
-    else
-        http->config.serve(http->config.ctx, path, answer);
     if (answer->body.status != GM_OK) {
         gm_buf_fini(&answer->body);
         gm_buf_init(&answer->body, SIZE_MAX);

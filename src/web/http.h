@@ -33,6 +33,9 @@ struct gm_http_config {
     const char *token;         /* The access token is made of letters, digits, - and _. */
     const char *public_prefix; /* Paths with this prefix need no token. It may be NULL. */
     gm_http_serve *serve;
+    /* If not NULL, this may answer any other request without the token, and returns whether it
+       has. */
+    bool (*guest_serve)(void *ctx, const char *path, struct gm_http_answer *out);
     void *ctx;
 };
 

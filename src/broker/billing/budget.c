@@ -415,6 +415,22 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
     return GM_REASON_NEEDS_CREDITS;
 }
 
+bool gm_broker_job_is_unfunded(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    char why[GM_WIRE_TEXT_MAX];
+    return job->loaded && gm_broker_job_shown_state(job) == GM_JOB_RUNNING &&
+           gm_broker_budget_stops(broker, job, why) != GM_REASON_NONE;
+}
+
+uint64_t gm_broker_funded_jobs_count(const struct gm_broker *broker)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < broker->index.active_count; i++)
+        count += broker->index.active[i]->state == GM_JOB_RUNNING &&
+                 !gm_broker_job_is_unfunded(broker, broker->index.active[i]);
+    return count;
+}
+
 /* ---- funding, charges and refunds ---- */
 
 enum gm_status gm_broker_budget_add(struct gm_broker *broker, struct gm_broker_job *job,

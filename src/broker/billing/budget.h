@@ -21,6 +21,10 @@ uint64_t gm_broker_need_nano(const struct gm_broker *broker, const struct gm_bro
 enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
                                       const struct gm_broker_job *job,
                                       char out[static GM_WIRE_TEXT_MAX]);
+/* Returns whether the job waits for any of those reasons. Reports do not count it as running. */
+bool gm_broker_job_is_unfunded(const struct gm_broker *broker, const struct gm_broker_job *job);
+/* Counts the running jobs that are not unfunded, which are those that have work for providers. */
+uint64_t gm_broker_funded_jobs_count(const struct gm_broker *broker);
 
 /* Returns what the job has cost its owner so far. This excludes pay that cheating workers
    forfeited, and lost work, which the operator refunds. */

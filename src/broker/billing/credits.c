@@ -87,7 +87,8 @@ enum gm_status gm_broker_credit(struct gm_broker *broker, const struct gm_msg_cr
     memcpy(key.bytes, credit->key, GM_KEY_BYTES);
     const struct gm_account outside = gm_account_make(GM_ACCOUNT_OUTSIDE, NULL);
     const struct gm_account account = gm_broker_account_free(broker, &key);
-    const uint64_t there = gm_broker_balance(broker, account);
+    const uint64_t there = credit->earnings != 0 ? gm_broker_unpaid_nano(broker, &key)
+                                                 : gm_broker_balance(broker, account);
     bool answered;
     if (!is_operator(broker))
         return gm_broker_refuse(

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/os/clock.h"
+#include "broker/billing/budget.h"
 #include "broker/billing/credits.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/pay.h"
@@ -171,8 +172,7 @@ enum gm_status gm_broker_load_ask(struct gm_broker *broker)
         .busy_ms = (uint64_t)load->busy_ms,
         .idle_ms = (uint64_t)load->idle_ms,
         .yield_ppm = yield_ppm < UINT32_MAX ? (uint64_t)yield_ppm : UINT32_MAX,
+        .jobs = gm_broker_funded_jobs_count(broker),
     };
-    for (size_t i = 0; i < broker->index.active_count; i++)
-        reply.load.jobs += broker->index.active[i]->state == GM_JOB_RUNNING;
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }

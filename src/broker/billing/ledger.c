@@ -80,6 +80,29 @@ uint64_t gm_broker_budgeted_nano(const struct gm_broker *broker, const struct gm
     return account == NULL ? 0 : account->budgeted_nano;
 }
 
+bool gm_broker_account_holder_find(const struct gm_broker *broker, struct gm_key_public *key,
+                                   bool after)
+{
+    static const enum gm_account_kind kinds[] = {GM_ACCOUNT_FREE, GM_ACCOUNT_HELD};
+    const struct gm_broker_ledger *ledger = &broker->ledger;
+    const uint8_t *first = NULL;
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        const struct gm_account name = gm_account_make(kinds[i], key->bytes);
+        int found;
+        size_t at = gm_list_find((void *const *)ledger->accounts, ledger->account_count, &name,
+                                 compare_account, &found);
+        at += found && after;
+        if (at == ledger->account_count || ledger->accounts[at]->row.account.bytes[0] != kinds[i])
+            continue;
+        const uint8_t *owner = gm_account_owner_id(&ledger->accounts[at]->row.account).data;
+        if (first == NULL || memcmp(owner, first, GM_KEY_SIZE) < 0)
+            first = owner;
+    }
+    if (first != NULL)
+        memcpy(key->bytes, first, GM_KEY_SIZE);
+    return first != NULL;
+}
+
 uint64_t gm_broker_issued_nano(const struct gm_broker *broker)
 {
     const struct gm_account outside = gm_account_make(GM_ACCOUNT_OUTSIDE, NULL);

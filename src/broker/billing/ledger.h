@@ -20,6 +20,11 @@ uint64_t gm_broker_unpaid_nano(const struct gm_broker *broker, const struct gm_k
 /* Returns all that a key has ever put into budgets, less what has come back. */
 uint64_t gm_broker_budgeted_nano(const struct gm_broker *broker, const struct gm_key_public *key);
 
+/* Advances *key to the first key that has an account of spendable credits or of escrow, from itself
+   on or, with `after`, beyond itself. Returns false if there is none. */
+bool gm_broker_account_holder_find(const struct gm_broker *broker, struct gm_key_public *key,
+                                   bool after);
+
 /* Returns the total of all deposits minus all withdrawals. */
 uint64_t gm_broker_issued_nano(const struct gm_broker *broker);
 /* Returns the account with a key's spendable credits. For the broker's own key this is the

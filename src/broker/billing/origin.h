@@ -5,11 +5,12 @@
 #define GM_BROKER_BILLING_ORIGIN_H
 
 #include "broker/state/accounts.h"
+#include "message/billing.h"
 #include "trust/token/token_posting.h"
 
 /* A deposit whose note begins like this holds unpaid earnings from another partition. The text is
    stable, since it is read back. */
-#define GM_BROKER_NOTE_EARNINGS "earnings from the broker at desk "
+#define GM_BROKER_NOTE_EARNINGS "earnings from " GM_NOTE_PARTITION
 bool gm_broker_note_marks_earnings(const char *note);
 
 /* Moves `nano` between two accounts as part of `posting`, and updates their sums. */

@@ -10,6 +10,7 @@
 #include "broker/billing/history.h"
 #include "broker/billing/income.h"
 #include "broker/billing/ledger.h"
+#include "broker/billing/model_pay.h"
 #include "broker/billing/payout.h"
 #include "broker/billing/stake.h"
 #include "broker/billing/terms.h"
@@ -195,6 +196,7 @@ enum gm_status gm_broker_lease_pay(struct gm_broker *broker, struct gm_broker_jo
     memcpy(posting.lease, lease->id.bytes, GM_ID_BYTES);
     GM_TRY(pay_move_to_escrow(broker, worker, &job->owner, &lease->fees, nano, &posting));
     GM_TRY(gm_broker_budget_spend(broker, job, nano));
+    GM_TRY(gm_broker_model_pay_add(broker, lease, nano));
     return gm_broker_ledger_post(broker, &posting);
 }
 

@@ -37,6 +37,15 @@ static const struct gm_chain_contract *contract_find(const struct gm_broker *bro
     return NULL;
 }
 
+bool gm_broker_pays_on_chain(const struct gm_broker *broker, const struct gm_broker_worker *worker)
+{
+    for (size_t i = 0; i < worker->payout_count; i++) {
+        if (contract_find(broker, worker->payouts[i].chain) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* ---- what addresses are due ---- */
 
 /* A debit or a purchase takes the oldest earnings. The oldest address also gets those that were

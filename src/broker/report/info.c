@@ -41,6 +41,16 @@ static uint64_t kept_unix_ms(const struct gm_broker *broker, const struct gm_bro
     return now.unix_ms + (kept_ms > passed_ms ? kept_ms - passed_ms : 0);
 }
 
+static enum gm_status owner_name_copy(struct gm_broker *broker, const struct gm_broker_job *job,
+                                      struct gm_bytes *out)
+{
+    enum { SHOWN_BYTES = 8 };
+    const char *name = gm_broker_key_name(broker, &job->owner);
+    char digits[2 * SHOWN_BYTES + 1];
+    gm_hex_encode(digits, job->owner.bytes, SHOWN_BYTES);
+    return text_copy(broker, name[0] != '\0' ? name : digits, out);
+}
+
 enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_job_ask *ask)
 {
     const struct gm_broker_job *job = gm_broker_job_seen(broker, ask->job);
@@ -59,7 +69,9 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .loss_first = job->losses.first,
         .loss_last = gm_broker_loss_newest(job),
         .loss_validation = gm_broker_loss_curve_validation(job),
-        .tokens_per_s = gm_broker_job_over(job) ? 0 : job->timing.tokens_per_s,
+        .tokens_per_s = gm_broker_job_over(job) || gm_broker_job_is_unfunded(broker, job)
+                            ? 0
+                            : job->timing.tokens_per_s,
         .real_ppm = job->real_ppm,
         .unreached = known.unreached,
         .workers = gm_broker_workers_heard(broker, now),
@@ -103,6 +115,8 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
                      &reply.job_info.profile));
     GM_TRY(text_copy(broker, text, &reply.job_info.text));
     GM_TRY(text_copy(broker, gm_broker_setback_why(job), &reply.job_info.setback));
+    if (!gm_key_public_equal(&job->owner, &broker->event->peer))
+        GM_TRY(owner_name_copy(broker, job, &reply.job_info.owner));
     gm_broker_shortfall_text(job, text);
     GM_TRY(text_copy(broker, text, &reply.job_info.shortfall));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);

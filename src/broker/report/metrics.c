@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/buf_print.h"
+#include "broker/billing/budget.h"
 #include "broker/billing/terms.h"
 #include "broker/devices/machines.h"
 #include "broker/report/overview.h"
@@ -57,8 +58,12 @@ static void keys_count(const struct gm_broker *broker, struct gm_broker_census *
 struct gm_broker_census gm_broker_census_compute(const struct gm_broker *broker, uint64_t mono_ms)
 {
     struct gm_broker_census census = {0};
-    for (size_t i = 0; i < broker->job_count; i++)
-        census.jobs_running += gm_broker_job_shown_state(broker->jobs[i]) == GM_JOB_RUNNING;
+    for (size_t i = 0; i < broker->job_count; i++) {
+        if (gm_broker_job_is_unfunded(broker, broker->jobs[i]))
+            census.jobs_unfunded++;
+        else
+            census.jobs_running += gm_broker_job_shown_state(broker->jobs[i]) == GM_JOB_RUNNING;
+    }
     for (size_t i = 0; i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
         const uint64_t before = census.devices;
@@ -179,6 +184,8 @@ static void census_put(const struct gm_broker_census *census, struct gm_buf *out
 {
     metric_put(out, "gradmill_jobs_running", "gauge", "Running jobs.",
                (double)census->jobs_running);
+    metric_put(out, "gradmill_jobs_unfunded", "gauge", "Jobs that their budget keeps waiting.",
+               (double)census->jobs_unfunded);
     metric_put(out, "gradmill_workers", "gauge", "Untrusted workers with a device that takes work.",
                (double)census->workers);
     metric_put(out, "gradmill_house_workers", "gauge",

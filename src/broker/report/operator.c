@@ -128,6 +128,8 @@ enum gm_status gm_broker_worker_ask(struct gm_broker *broker, const struct gm_ms
     gm_broker_worker_versions(broker, peer, broker->event->now.mono_ms, versions);
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(versions), &info->version));
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(trouble), &info->trouble));
+    GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(gm_broker_key_name(broker, key)),
+                              &info->name));
     if (peer != NULL)
         device_totals_add(broker, peer, info);
     if (worker != NULL) {

@@ -182,6 +182,7 @@ void gm_broker_summary(const struct gm_broker *broker, struct gm_broker_time now
     const struct gm_broker_census census = gm_broker_census_compute(broker, now.mono_ms);
     market_put(broker, now, out);
     gm_json_write_u64(out, "jobs_running", census.jobs_running);
+    gm_json_write_u64(out, "jobs_unfunded", census.jobs_unfunded);
     gm_json_write_u64(out, "workers_online", census.workers + census.trusted_workers);
     gm_json_write_u64(out, "devices_online", census.devices);
     gm_json_write_u64(out, "memory_bytes", census.memory_bytes);

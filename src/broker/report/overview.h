@@ -29,7 +29,7 @@ bool gm_broker_explanation_write(struct gm_broker *broker, struct gm_broker_time
 
 /* Counts for the status page and metrics. Only workers and devices that are online count. */
 struct gm_broker_census {
-    uint64_t jobs_running, workers, trusted_workers, devices, memory_bytes;
+    uint64_t jobs_running, jobs_unfunded, workers, trusted_workers, devices, memory_bytes;
     uint64_t members, worker_members, buyer_members, banned;
 };
 struct gm_broker_census gm_broker_census_compute(const struct gm_broker *broker, uint64_t mono_ms);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/billing/budget.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/groups.h"
@@ -120,7 +121,7 @@ enum gm_status gm_broker_supply_ask(struct gm_broker *broker, const struct gm_ms
         .replica_ppm = config->replica_ppm_min,
         .segments = config->segments,
         .segment_ms = config->segment_ms,
-        .jobs_running = gm_broker_jobs_running(broker),
+        .jobs_running = gm_broker_funded_jobs_count(broker),
         .rows = {rows, 0},
         .group_devices = {rows + ROWS_BYTES, 0}};
     device_rows_add(broker, ask, &job, true, rows, &reply.supply);

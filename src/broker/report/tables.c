@@ -80,6 +80,7 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     const uint32_t step =
         gm_broker_job_progress(job) - gm_broker_loss_curve_empty_rounds(job, &(uint32_t){0});
     const uint32_t steps = job->loaded ? job->recipe.step_count : 0;
+    const bool unfunded = gm_broker_job_is_unfunded(broker, job);
     /* Running jobs come first, then the newest. */
     gm_row_begin(row, states[state],
                  (state == GM_JOB_RUNNING ? INT64_MAX : UINT64_MAX) - job->number);
@@ -98,9 +99,10 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     gm_row_real(row, "progress", steps > 0 ? (double)step / steps : 0);
     gm_row_real(row, "loss", gm_bits_f32(gm_broker_loss_newest(job)));
     gm_row_real(row, "loss_validation", gm_bits_f32(gm_broker_loss_curve_validation(job)));
-    gm_row_count(row, "tokens_per_s", gm_broker_job_over(job) ? 0 : job->timing.tokens_per_s);
+    gm_row_count(row, "tokens_per_s",
+                 gm_broker_job_over(job) || unfunded ? 0 : job->timing.tokens_per_s);
     gm_row_real(row, "real_token_share", job->real_ppm == 0 ? NAN : (double)job->real_ppm / GM_PPM);
-    gm_row_count(row, "seconds_left", seconds_left(job));
+    gm_row_count(row, "seconds_left", unfunded ? 0 : seconds_left(job));
     gm_row_count(row, "reissued", job->reissued);
     gm_row_count(row, "rejected", job->rejected);
     gm_row_count(row, "rewinds", job->rewinds);
@@ -114,10 +116,7 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     gm_row_count(row, "disputed_steps", known.disputed);
     gm_row_count(row, "even_draw", job->segments.second.choice == GM_SECOND_EVEN);
     gm_row_credits(row, "cost", gm_broker_job_cost_nano(job));
-    char why[GM_WIRE_TEXT_MAX];
-    gm_row_count(row, "waits_for_budget",
-                 job->loaded && state == GM_JOB_RUNNING &&
-                     gm_broker_budget_stops(broker, job, why));
+    gm_row_count(row, "waits_for_budget", unfunded);
 }
 
 static bool job_get(const void *ctx, size_t at, struct gm_row *row)
@@ -409,7 +408,8 @@ static bool buyer_get(const void *ctx, size_t at, struct gm_row *row)
            job_owner_compare(key.bytes, &source->by_owner[at + count]) == 0;
          count++) {
         const struct gm_broker_job *job = source->by_owner[at + count];
-        running += gm_broker_job_shown_state(job) == GM_JOB_RUNNING;
+        running += gm_broker_job_shown_state(job) == GM_JOB_RUNNING &&
+                   !gm_broker_job_is_unfunded(broker, job);
         unspent_nano += gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes));
     }
     const size_t index = gm_broker_buyer_index(broker, &key);

@@ -10,9 +10,11 @@
 #include "broker/report/curve.h"
 #include "broker/report/listing.h"
 #include "broker/report/overview.h"
+#include "broker/report/public.h"
 #include "broker/report/tables.h"
 #include "broker/server/state.h"
 #include "web/page.h"
+#include "wire/address.h"
 
 enum { FRESH_MS = 1000, ALIVE_MS = 30000, LOG_FILE_BYTES_MAX = 20 << 20, FILTER_BYTES_MAX = 200 };
 
@@ -35,33 +37,67 @@ static void log_put(struct gm_broker_runner *runner, struct gm_buf *out)
     gm_json_write_close(out, '}');
 }
 
-/* Rebuilds the cached overview. It is large, so all clients that ask at about the same time share
-   one. */
-static void overview_make(struct gm_broker_runner *runner)
+static void overview_make(struct gm_broker_runner *runner, struct gm_buf *out)
 {
-    struct gm_broker_pages *pages = &runner->pages;
-    gm_buf_fini(&pages->overview);
-    gm_buf_init(&pages->overview, GM_OVERVIEW_BYTES_MAX);
     (void)pthread_mutex_lock(&runner->core);
-    gm_broker_overview(runner->broker, gm_broker_time_now(), &pages->overview);
+    gm_broker_overview(runner->broker, gm_broker_time_now(), out);
     (void)pthread_mutex_unlock(&runner->core);
-    log_put(runner, &pages->overview);
+    log_put(runner, out);
 }
 
-static void overview_serve(struct gm_broker_runner *runner, struct gm_http_answer *answer)
+/* All clients that ask at about the same time share one answer, so that they hardly delay the
+   broker. */
+static void cached_serve(struct gm_broker_runner *runner, struct gm_broker_cached_json *cached,
+                         void (*make)(struct gm_broker_runner *, struct gm_buf *),
+                         struct gm_http_answer *answer)
 {
-    struct gm_broker_pages *pages = &runner->pages;
     const uint64_t now_ms = gm_broker_now_ms();
-    (void)pthread_mutex_lock(&pages->lock);
-    if (pages->overview.size_bytes == 0 || now_ms - pages->made_ms >= FRESH_MS) {
-        overview_make(runner);
-        pages->made_ms = now_ms;
+    (void)pthread_mutex_lock(&runner->pages.lock);
+    if (cached->text.size_bytes == 0 || now_ms - cached->made_ms >= FRESH_MS) {
+        gm_buf_fini(&cached->text);
+        gm_buf_init(&cached->text, GM_OVERVIEW_BYTES_MAX);
+        make(runner, &cached->text);
+        cached->made_ms = now_ms;
     }
     answer->type = "application/json";
-    gm_buf_append(&answer->body, pages->overview.data, pages->overview.size_bytes);
-    if (pages->overview.status != GM_OK)
-        answer->body.status = pages->overview.status;
-    (void)pthread_mutex_unlock(&pages->lock);
+    gm_buf_append(&answer->body, cached->text.data, cached->text.size_bytes);
+    if (cached->text.status != GM_OK)
+        answer->body.status = cached->text.status;
+    (void)pthread_mutex_unlock(&runner->pages.lock);
+}
+
+/* ---- the public page ---- */
+
+static void public_page_make(struct gm_broker_runner *runner, struct gm_buf *out)
+{
+    const char *address = runner->config.public_address;
+    char bound[GM_ADDRESS_CHARS];
+    if (address == NULL)
+        address = gm_address_with_port(runner->config.address, gm_broker_runner_port(runner), bound,
+                                       NULL) == GM_OK
+                      ? bound
+                      : runner->config.address;
+    (void)pthread_mutex_lock(&runner->core);
+    gm_broker_public_write(runner->broker, gm_broker_time_now(), address, out);
+    (void)pthread_mutex_unlock(&runner->core);
+}
+
+/* Serves a request without the token. An operator whose token is wrong is told so instead. */
+static bool guest_serve(void *ctx, const char *path, struct gm_http_answer *answer)
+{
+    static const char *const files[] = {"/public.html", "/public.js", "/dom.js",
+                                        "/format.js",   "/page.css",  "/icon.svg"};
+    struct gm_broker_runner *runner = ctx;
+    if (strcmp(path, "/") == 0 && gm_http_argument(answer, "token")[0] == '\0')
+        path = files[0];
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        if (strcmp(path, files[i]) == 0)
+            return gm_page_serve(path, answer);
+    }
+    if (strcmp(path, "/v1/public") != 0)
+        return false;
+    cached_serve(runner, &runner->pages.public_page, public_page_make, answer);
+    return true;
 }
 
 /* ---- JSON for the status page ---- */
@@ -217,7 +253,9 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
     if (gm_page_serve(path, answer))
         return;
     if (strcmp(path, "/v1/overview") == 0)
-        overview_serve(runner, answer);
+        cached_serve(runner, &runner->pages.overview, overview_make, answer);
+    else if (strcmp(path, "/v1/public") == 0)
+        cached_serve(runner, &runner->pages.public_page, public_page_make, answer);
     else if (strcmp(path, "/metrics") == 0)
         metrics_serve(runner, answer);
     else if (strcmp(path, "/healthz") == 0)
@@ -234,12 +272,13 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
 
 enum gm_status gm_broker_pages_open(struct gm_broker_runner *runner, struct gm_error *err)
 {
-    const struct gm_http_config config = {.address = runner->config.http_address,
-                                          .token = runner->config.http_token,
-                                          .public_prefix =
-                                              runner->config.public_log ? "/log/" : NULL,
-                                          .serve = serve,
-                                          .ctx = runner};
+    const struct gm_http_config config = {
+        .address = runner->config.http_address,
+        .token = runner->config.http_token,
+        .public_prefix = runner->config.public_log ? "/log/" : NULL,
+        .serve = serve,
+        .guest_serve = runner->config.public_page ? guest_serve : NULL,
+        .ctx = runner};
     (void)pthread_mutex_init(&runner->pages.lock, NULL);
     runner->pages.ready = true;
     return config.address == NULL ? GM_OK : gm_http_open(&config, &runner->pages.http, err);
@@ -250,7 +289,8 @@ void gm_broker_pages_close(struct gm_broker_runner *runner)
     struct gm_broker_pages *pages = &runner->pages;
     gm_http_close(pages->http);
     pages->http = NULL;
-    gm_buf_fini(&pages->overview);
+    gm_buf_fini(&pages->overview.text);
+    gm_buf_fini(&pages->public_page.text);
     if (pages->ready)
         (void)pthread_mutex_destroy(&pages->lock);
     pages->ready = false;

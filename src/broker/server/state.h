@@ -124,8 +124,10 @@ struct gm_broker_pages {
     struct gm_http *http;
     bool ready;
     pthread_mutex_t lock; /* guards what follows; taken before `core` */
-    struct gm_buf overview;
-    uint64_t made_ms;
+    struct gm_broker_cached_json {
+        struct gm_buf text;
+        uint64_t made_ms;
+    } overview, public_page;
 };
 
 struct gm_broker_runner {

@@ -183,6 +183,8 @@ struct gm_broker_ledger {
     uint64_t stakes_day;             /* the day on which stakes were last returned or slashed */
     struct gm_broker_order **orders; /* sorted by number */
     size_t order_count, order_capacity;
+    struct gm_broker_model_pay **models; /* sorted by day, name (billing/model_pay.h) */
+    size_t model_count, model_capacity;
     struct gm_broker_book book;
     /* When other partitions may next be asked for credits to pay debts. */
     uint64_t debts_gather_mono_ms;

@@ -4,6 +4,7 @@
 #include "api/market_options.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
+#include "cli/provider/worker_folder.h"
 #include "cli/verb.h"
 
 static enum gm_status stake_change(struct gm_broker_call *buyer)
@@ -21,10 +22,14 @@ static enum gm_status stake_change(struct gm_broker_call *buyer)
     return GM_OK;
 }
 
+static enum gm_status bond_run(const struct gm_args *args, struct gm_error *err)
+{
+    return gm_provider_call_run(args, gm_bond_options, stake_change, err);
+}
+
 static const struct gm_option bond_options[] = {
-    GM_MARKET_OPTIONS,
-    GM_BOND_OPTIONS,
-    {"--json", NULL, "print a JSON object", NULL},
+    GM_MARKET_OPTIONS,        GM_BOND_OPTIONS,
+    GM_WORKER_FOLDER_OPTION,  {"--json", NULL, "print a JSON object", NULL},
     {NULL, NULL, NULL, NULL},
 };
 
@@ -38,6 +43,5 @@ const struct gm_verb gm_verb_bond = {
              .options = bond_options,
              .operands_min = 1,
              .operands_max = 1},
-    .passed = gm_bond_options,
-    .at_broker = stake_change,
+    .run = bond_run,
 };

@@ -24,10 +24,7 @@ static enum gm_status payout_set(struct gm_broker_call *buyer)
 
 static enum gm_status payout_run(const struct gm_args *args, struct gm_error *err)
 {
-    struct gm_args completed = *args;
-    struct gm_config texts;
-    GM_TRY(gm_worker_folder_defaults_apply(&completed, &texts, err));
-    return gm_broker_call_run(&completed, gm_payout_options, payout_set, err);
+    return gm_provider_call_run(args, gm_payout_options, payout_set, err);
 }
 
 static const struct gm_option payout_options[] = {

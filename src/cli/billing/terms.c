@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
+#include "cli/provider/worker_folder.h"
 #include "cli/verb.h"
 #include "cli/verify/verify_print.h"
 
@@ -76,6 +77,15 @@ static void terms_print(const gradmill_record *terms)
     }
     if (next.object != NULL)
         next_terms_print(&next, &rules);
+    if (gradmill_record_text(terms, "message")[0] != '\0')
+        gm_plain_print(stdout, "message  %s\n", gradmill_record_text(terms, "message"));
+    if (gradmill_record_text(terms, "contact")[0] != '\0')
+        gm_plain_print(stdout, "contact  %s\n", gradmill_record_text(terms, "contact"));
+    const char *url = gradmill_record_text(terms, "recommended_url");
+    if (gradmill_record_text(terms, "recommended_version")[0] != '\0')
+        gm_plain_print(stdout, "version  the operator recommends %s%s%s\n",
+                       gradmill_record_text(terms, "recommended_version"),
+                       url[0] != '\0' ? ", from " : "", url);
 }
 
 static enum gm_status terms_show(struct gm_broker_call *buyer)
@@ -103,10 +113,14 @@ static enum gm_status terms_show(struct gm_broker_call *buyer)
     return GM_OK;
 }
 
+static enum gm_status terms_run(const struct gm_args *args, struct gm_error *err)
+{
+    return gm_provider_call_run(args, gm_terms_options, terms_show, err);
+}
+
 static const struct gm_option terms_options[] = {
-    GM_MARKET_OPTIONS,
-    GM_TERMS_OPTIONS,
-    {"--json", NULL, "print the terms as a JSON object", NULL},
+    GM_MARKET_OPTIONS,        GM_TERMS_OPTIONS,
+    GM_WORKER_FOLDER_OPTION,  {"--json", NULL, "print the terms as a JSON object", NULL},
     {NULL, NULL, NULL, NULL},
 };
 
@@ -119,6 +133,5 @@ const struct gm_verb gm_verb_terms = {
              "A broker with several operators (--operator) changes its price, fee or verification "
              "settings only after enough of them have signed (--operators-needed).",
          .options = terms_options},
-    .passed = gm_terms_options,
-    .at_broker = terms_show,
+    .run = terms_run,
 };

@@ -6,6 +6,7 @@
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/json_print.h"
+#include "cli/provider/worker_folder.h"
 #include "pool/folder.h"
 
 bool gm_event_is(const gradmill_record *event, const char *name)
@@ -112,4 +113,14 @@ enum gm_status gm_broker_call_run(const struct gm_args *args, const struct gm_op
     /* This is checked here so that the error message refers to this subcommand's help. */
     GM_TRY(gm_market_settings_check(args, err));
     return gm_cli_call_run(&buyer.call, table, work_run_with_broker, err);
+}
+
+enum gm_status gm_provider_call_run(const struct gm_args *args, const struct gm_option *table,
+                                    enum gm_status (*work)(struct gm_broker_call *buyer),
+                                    struct gm_error *err)
+{
+    struct gm_args completed = *args;
+    struct gm_config texts;
+    GM_TRY(gm_worker_folder_defaults_apply(&completed, &texts, err));
+    return gm_broker_call_run(&completed, table, work, err);
 }

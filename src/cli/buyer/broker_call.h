@@ -25,6 +25,11 @@ struct gm_broker_call {
 enum gm_status gm_broker_call_run(const struct gm_args *args, const struct gm_option *table,
                                   enum gm_status (*work)(struct gm_broker_call *buyer),
                                   struct gm_error *err) GM_MUST_USE;
+/* Does the same for a verb that providers use, whose broker and key default to their worker's. The
+   verb needs GM_WORKER_FOLDER_OPTION. */
+enum gm_status gm_provider_call_run(const struct gm_args *args, const struct gm_option *table,
+                                    enum gm_status (*work)(struct gm_broker_call *buyer),
+                                    struct gm_error *err) GM_MUST_USE;
 /* Ends the display of a transfer. */
 void gm_broker_call_transfer_end(struct gm_broker_call *buyer);
 /* Ends the display of a transfer, and returns the status as gm_cli_status does. */

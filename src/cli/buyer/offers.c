@@ -6,6 +6,7 @@
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
 #include "cli/hardware/bench_print.h"
+#include "cli/provider/worker_folder.h"
 #include "cli/verb.h"
 #include "hw/figure.h"
 
@@ -71,8 +72,14 @@ static enum gm_status offers_show(struct gm_broker_call *buyer)
     return gm_list_show(buyer, status, "offers", "no devices", offer_print);
 }
 
+static enum gm_status offers_run(const struct gm_args *args, struct gm_error *err)
+{
+    return gm_provider_call_run(args, NULL, offers_show, err);
+}
+
 static const struct gm_option offers_options[] = {
     GM_MARKET_OPTIONS,
+    GM_WORKER_FOLDER_OPTION,
     {"--json", NULL, "print one JSON object per device", NULL},
     {NULL, NULL, NULL, NULL},
 };
@@ -87,5 +94,5 @@ const struct gm_verb gm_verb_offers = {
              "are reported by the worker, including its tokens per second and the memory by which "
              "models fit (docs/reference/bench.md). The operator's trusted workers are not listed.",
          .options = offers_options},
-    .at_broker = offers_show,
+    .run = offers_run,
 };

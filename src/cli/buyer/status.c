@@ -85,6 +85,8 @@ static void worker_print(const gradmill_record *worker, bool json)
     }
     (void)printf("%s  %-7s  ", gradmill_record_text(worker, "worker"),
                  trusted ? "trusted" : "worker");
+    if (gradmill_record_text(worker, "name")[0] != '\0')
+        gm_plain_print(stdout, "%s  ", gradmill_record_text(worker, "name"));
     if (devices == 0) {
         (void)printf("%s", here || trouble[0] != '\0' ? "takes no work" : "offline");
     } else {

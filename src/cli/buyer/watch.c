@@ -154,7 +154,7 @@ static void job_print_json(const gradmill_record *job)
                          "single_steps disputes disputed_steps second_key assurance "
                          "confirmed_steps trusted_steps unrecorded_steps vouched_steps "
                          "withheld_steps working real_tokens_per_s "
-                         "unaudited unaudited_replays lost_rounds usable");
+                         "unaudited unaudited_replays lost_rounds usable owner");
     (void)printf("}\n");
 }
 
@@ -169,8 +169,10 @@ void gm_job_print(const gradmill_record *job, bool json)
         job_print_json(job);
         return;
     }
-    (void)printf("%s  %-9s %s %llu", gradmill_record_text(job, "job"), state, gm_job_unit(job),
-                 gm_field_count(job, "step"));
+    (void)printf("%s  %-9s %s %llu", gradmill_record_text(job, "job"),
+                 is_running(job) && gradmill_record_text(job, "waiting")[0] != '\0' ? "waiting"
+                                                                                    : state,
+                 gm_job_unit(job), gm_field_count(job, "step"));
     if (gm_field_count(job, "steps") != 0) /* unknown while the broker lacks the recipe */
         (void)printf("/%llu", gm_field_count(job, "steps"));
     if (!isnan(loss))
@@ -185,6 +187,8 @@ void gm_job_print(const gradmill_record *job, bool json)
                    gm_field_count(job, "workers"), gm_text_s(gm_field_count(job, "workers")),
                    gm_field_count(job, "reissued"), gm_field_count(job, "rejected"),
                    gradmill_record_text(job, "name"));
+    if (gradmill_record_text(job, "owner")[0] != '\0')
+        gm_plain_print(stdout, "  by %s", gradmill_record_text(job, "owner"));
     if (text[0] != '\0' && strcmp(text, state) != 0)
         gm_plain_print(stdout, "  (%s)", text);
     if (gradmill_record_number(job, "unaudited") >= 0.001)

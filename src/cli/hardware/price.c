@@ -15,6 +15,7 @@
 #include "cli/hardware/price_broker.h"
 #include "cli/hardware/price_table.h"
 #include "cli/json_print.h"
+#include "cli/provider/worker_folder.h"
 #include "cli/verb.h"
 #include "diagnostics/bench.h"
 #include "pricing/cautions.h"
@@ -325,8 +326,13 @@ static enum gm_status pricing_do(const struct gm_args *args, struct pricing *pri
 
 static enum gm_status price_run(const struct gm_args *args, struct gm_error *err)
 {
-    if (args->operand_count == 0)
-        return gm_price_at_broker(args, err);
+    if (args->operand_count == 0) {
+        struct gm_args completed = *args;
+        struct gm_config texts;
+        if (!gm_args_has(args, "--join"))
+            GM_TRY(gm_worker_folder_defaults_apply(&completed, &texts, err));
+        return gm_price_at_broker(&completed, err);
+    }
     struct pricing *pricing = gm_mem_new(1, sizeof *pricing);
     if (pricing == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
@@ -348,6 +354,7 @@ static const struct gm_option price_options[] = {
      "docs/reference/bench.md)",
      NULL},
     GM_PRICE_OPTIONS,
+    GM_WORKER_FOLDER_OPTION,
     {"--csv", NULL, "print the ranking of the reports as CSV", NULL},
     {"--json", NULL, "print one JSON object", NULL},
     {NULL, NULL, NULL, NULL},
@@ -358,7 +365,8 @@ const struct gm_verb gm_verb_price = {
              .usage = "--join LINE [options], or REPORT... [--trust KEY]... [options]",
              .summary = "estimate earnings at a broker, or prices from benchmark reports",
              .details = "Without REPORT, benchmarks the devices and shows what they would earn at "
-                        "the broker, and how busy it is; no key is needed. With REPORT, verifies "
+                        "the broker, and how busy it is; no key is needed. Several brokers, each "
+                        "with its own --join, are ranked. With REPORT, verifies "
                         "the report's signature and its proofs of capacity, and turns its "
                         "measurements into a price. What was proven to a broker named with --trust "
                         "counts fully; everything else is a claim and counts in part. "

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "api/market_options.h"
+#include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/call.h"
 #include "cli/fields.h"
@@ -102,12 +103,60 @@ static void no_pay_notice_print(const gradmill_record *estimate)
     }
 }
 
+static void ranked_broker_print(const gradmill_record *broker)
+{
+    const gradmill_record next = gm_field_record(broker, "next");
+    const double full = gradmill_record_number(broker, "net_per_day");
+    const char *address = gradmill_record_text(broker, "broker");
+    char when[GM_TEXT_TIME_CHARS];
+    if (gm_field_count(broker, "rank") == 0) {
+        gm_plain_print(stdout, " -  %s is not ranked: %s\n", address,
+                       gradmill_record_text(broker, "problem"));
+        return;
+    }
+    gm_plain_print(stdout, "%2llu  %s: %s%s per day\n", gm_field_count(broker, "rank"), address,
+                   gm_field_is_true(broker, "upper_bound") ? "up to " : "",
+                   PAY(broker, gradmill_record_number(broker, "expected_per_day")));
+    (void)printf("    It has work %.0f%% of the time, and a day at full load %s %s.\n",
+                 100 * gradmill_record_number(broker, "busy_share"), full < 0 ? "loses" : "leaves",
+                 PAY(broker, fabs(full)));
+    if (next.object != NULL)
+        (void)printf("    From %s it pays %s per TFLOPS-hour instead of %s, less a fee of %g%%.\n",
+                     gm_text_from_time(when, gm_field_count(&next, "from_unix_s")),
+                     GM_FIELD_MONEY(&next, "price"), gradmill_record_text(broker, "price"),
+                     gradmill_record_number(&next, "fee_ppm") / 1e4);
+    if (gm_field_is_true(broker, "needs_invitation"))
+        (void)printf("    It admits only members, so ask its operator for an invitation.\n");
+    if (gradmill_record_text(broker, "contact")[0] != '\0')
+        gm_plain_print(stdout, "    Contact: %s\n", gradmill_record_text(broker, "contact"));
+}
+
+static void ranking_print(const gradmill_record *ranking)
+{
+    const bool priced = gradmill_record_text(ranking, "power_price")[0] != '\0';
+    (void)printf("This machine's pay after the fee, by each broker's own figures, %s:\n",
+                 !priced                                           ? "before power (--power-price)"
+                 : isnan(gradmill_record_number(ranking, "watts")) ? "before power (give --watts)"
+                                                                   : "less its power");
+    for (size_t i = 0; i < gradmill_record_count(ranking, "brokers"); i++) {
+        const gradmill_record broker = gm_field_item(ranking, "brokers", i);
+        if (i > 0 && gm_field_count(&broker, "rank") == 1)
+            (void)printf("These pay in another currency, and are ranked separately:\n");
+        ranked_broker_print(&broker);
+    }
+    (void)printf("To lend this machine to one of them: gradmill service install --join LINE\n");
+}
+
 static enum gm_status estimate_show(struct gm_cli_call *call)
 {
     GM_TRY(gm_cli_status(call, gradmill_price(call->context, call->options)));
     const gradmill_record *estimate = gradmill_context_result(call->context);
     if (gm_args_has(call->args, "--json")) {
         gm_record_print(estimate);
+        return GM_OK;
+    }
+    if (gradmill_record_count(estimate, "brokers") > 0) {
+        ranking_print(estimate);
         return GM_OK;
     }
     if (gm_field_nano(estimate, "price") == 0)

@@ -305,6 +305,20 @@ static enum gm_status partitions_read(const struct gm_args *args,
     return GM_OK;
 }
 
+static enum gm_status pages_read(struct broker *broker, struct gm_broker_runner_config *config,
+                                 struct gm_error *err)
+{
+    GM_TRY(gm_http_token_read(broker->args, broker->token, err));
+    config->http_token = broker->token;
+    config->public_log = gm_args_has(broker->args, "--public-log");
+    config->public_page = gm_args_has(broker->args, "--public-page");
+    config->public_address = gm_args_value(broker->args, "--address");
+    if (config->public_page && config->http_address == NULL)
+        return gm_error_set(err, GM_USAGE, "--public-page needs --http, such as 0.0.0.0:7780");
+    return config->public_address == NULL ? GM_OK
+                                          : gm_address_list_check(config->public_address, err);
+}
+
 static enum gm_status broker_do(struct broker *broker, struct gm_error *err)
 {
     const char *key;
@@ -332,9 +346,7 @@ static enum gm_status broker_do(struct broker *broker, struct gm_error *err)
         GM_TRY(gm_hub_endpoint_check("--hub", config.hub, err));
     GM_TRY(gm_key_load(&broker->key, key, err));
     GM_TRY(house_read(broker, err));
-    GM_TRY(gm_http_token_read(broker->args, broker->token, err));
-    config.public_log = gm_args_has(broker->args, "--public-log");
-    config.http_token = broker->token;
+    GM_TRY(pages_read(broker, &config, err));
     GM_TRY(rules_make(broker, &config.rules, err));
     GM_TRY(partitions_read(broker->args, &config, err));
     const struct gm_stop_calls calls = {.heard = stop_heard, .pause = outage_heard, .ctx = broker};
@@ -370,6 +382,8 @@ static enum gm_status broker_run(const struct gm_args *args, struct gm_error *er
 
 static const struct gm_option broker_options[] = {
     {"--listen", "ADDRESS", "the address and port", "tcp://127.0.0.1:7700"},
+    {"--address", "ADDRESS",
+     "the address that --public-page gives to providers (default: that of --listen)", NULL},
     {"--desks", "N",
      "the number of partitions: brokers that share the database and are active at once; the same "
      "on all of them",

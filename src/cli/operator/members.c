@@ -110,6 +110,22 @@ static enum gm_status members_show(struct gm_broker_call *buyer)
     return listing_footer_print(listing, call->err);
 }
 
+/* Prints the command for each role. A provider's has double quotes, which sh, cmd.exe and
+   PowerShell all take. */
+static void commands_print(const gradmill_record *invitation)
+{
+    char cell[CELL_SIZE];
+    const char *roles = cell_of(invitation->object, "roles", cell);
+    const char *line = gradmill_record_text(invitation, "line");
+    const bool works = strstr(roles, "worker") != NULL, buys = strstr(roles, "buyer") != NULL;
+    if (works)
+        (void)printf("%sgradmill service install --join \"%s\"\n",
+                     buys ? "# To lend a machine:\n" : "", line);
+    if (buys)
+        (void)printf("%secho '%s' | gradmill join -\n", works ? "# Or to submit jobs:\n" : "",
+                     line);
+}
+
 static enum gm_status invitation_show(struct gm_broker_call *buyer)
 {
     struct gm_cli_call *call = &buyer->call;
@@ -121,7 +137,7 @@ static enum gm_status invitation_show(struct gm_broker_call *buyer)
     if (buyer->json)
         gm_record_print(&invitation);
     else
-        (void)printf("echo '%s' | gradmill join -\n", gradmill_record_text(&invitation, "line"));
+        commands_print(&invitation);
     return listing_footer_print(listing, call->err);
 }
 

@@ -15,12 +15,9 @@ static void currency_copy(char out[static GM_CURRENCY_CHARS], struct gm_bytes na
     gm_plain_text(out);
 }
 
-typedef enum gm_status partition_ask(struct gm_market *market, void *ctx, struct gm_error *err);
-
-/* Calls `ask` once at each partition. The client is pinned to it, since a failover would otherwise
-   count another partition twice. */
-static enum gm_status partitions_ask(struct gm_market *market, partition_ask *ask, void *ctx,
-                                     struct gm_error *err)
+/* The client is pinned to each partition, since a failover would otherwise count another twice. */
+enum gm_status gm_market_partitions_ask(struct gm_market *market, gm_partition_ask *ask, void *ctx,
+                                        struct gm_error *err)
 {
     uint32_t count;
     GM_TRY(ask(market, ctx, err));
@@ -107,7 +104,7 @@ enum gm_status gm_market_earnings_get(struct gm_market *market, const struct gm_
 {
     struct earning earning = {key, out};
     *out = (struct gm_earned){.unix_s = 0};
-    return partitions_ask(market, partition_earnings_add, &earning, err);
+    return gm_market_partitions_ask(market, partition_earnings_add, &earning, err);
 }
 
 uint64_t gm_earned_series_nano(const struct gm_earned *earned, size_t series)
@@ -157,7 +154,7 @@ enum gm_status gm_market_pay_prospect_get(struct gm_market *market, struct gm_pr
 {
     struct loads loads = {.measured_ms = 0};
     GM_TRY(terms_get(market, out, err));
-    GM_TRY(partitions_ask(market, partition_load_add, &loads, err));
+    GM_TRY(gm_market_partitions_ask(market, partition_load_add, &loads, err));
     out->load = loads.sum;
     if (loads.measured_ms > 0)
         out->load.yield_ppm = (uint64_t)(loads.yield_ms / loads.measured_ms);

@@ -15,6 +15,11 @@ struct gm_earned {
     char currency[GM_CURRENCY_CHARS];
 };
 
+/* Calls `ask` once at each partition, and fails unless each one answers. */
+typedef enum gm_status gm_partition_ask(struct gm_market *market, void *ctx, struct gm_error *err);
+enum gm_status gm_market_partitions_ask(struct gm_market *market, gm_partition_ask *ask, void *ctx,
+                                        struct gm_error *err) GM_MUST_USE;
+
 /* Sums the key's earnings over all partitions, and fails unless each one answers. The client may be
    connected to another partition afterwards. */
 enum gm_status gm_market_earnings_get(struct gm_market *market, const struct gm_key_public *key,

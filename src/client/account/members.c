@@ -28,24 +28,16 @@ enum gm_status gm_market_members_request(struct gm_market *market, const struct 
     return status;
 }
 
-/* Looks up a member's key by sending an update that changes nothing, which the broker answers with
-   the member's record. */
+/* Has the broker resolve a name or the first digits of a key, even of a removed member. */
 static enum gm_status member_find(struct gm_market *market, const char *text,
                                   struct gm_key_public *out, struct gm_error *err)
 {
-    const struct gm_message request = {.type = GM_MESSAGE_MEMBER_SET,
-                                       .member_set = {.action = GM_MEMBER_SET,
-                                                      .who = gm_message_text(text),
-                                                      .roles = GM_AS_IT_IS,
-                                                      .weight = GM_AS_IT_IS,
-                                                      .jobs_max = GM_AS_IT_IS,
-                                                      .stage_bytes_max = GM_AS_IT_IS,
-                                                      .requests_per_s = GM_AS_IT_IS,
-                                                      .vouched = GM_AS_IT_IS}};
+    const struct gm_message request = {.type = GM_MESSAGE_BALANCES_ASK,
+                                       .balances_ask.who = gm_message_text(text)};
     struct gm_reply reply;
     json_t *rows;
     int line;
-    GM_TRY(gm_market_members_request(market, &request, GM_MESSAGE_LISTING, &reply, err));
+    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_LISTING, &reply, err));
     enum gm_status status =
         gm_json_decode(reply.message.listing.rows, 0, GM_LISTING_BYTES_MAX, &rows, &line, err);
     const char *hex = json_string_value(json_object_get(json_array_get(rows, 0), "key"));
@@ -60,10 +52,12 @@ enum gm_status gm_market_key_find(struct gm_market *market, const char *text,
                                   struct gm_key_public *out, struct gm_error *err)
 {
     const enum gm_status status = gm_key_public_load(out, text, err);
-    if (status != GM_NOT_FOUND || !gm_key_public_equal(&market->key.public_key, &market->broker))
+    if (status != GM_NOT_FOUND || gm_message_text(text).size_bytes == 0 ||
+        !gm_key_public_equal(&market->key.public_key, &market->broker))
         return status;
-    return member_find(market, text, out, NULL) == GM_OK
-               ? GM_OK
+    const enum gm_status found = member_find(market, text, out, err);
+    return found != GM_NOT_FOUND
+               ? found
                : gm_error_set(err, status, "%s: neither 64 hex digits nor a file nor a member",
                               text);
 }

@@ -28,7 +28,7 @@ enum gm_status gm_market_members_request(struct gm_market *market, const struct 
                                          struct gm_error *err) GM_MUST_USE;
 
 /* Resolves `text` to a public key. It may be a key file or 64 hex digits; the operator may also
-   give a member's name or a prefix of its key. */
+   give the name of a present or removed member, or a prefix of a key. */
 enum gm_status gm_market_key_find(struct gm_market *market, const char *text,
                                   struct gm_key_public *out, struct gm_error *err) GM_MUST_USE;
 

@@ -38,7 +38,8 @@ const explanation = (text) => text && panel("Explanation", html("pre", {}, text.
 function tiles(summary) {
   const { currency } = summary;
   return facts("tiles", [
-    ["Jobs running", whole(summary.jobs_running), `of ${plural(summary.jobs_known, "job")}`],
+    ["Jobs running", whole(summary.jobs_running),
+      `of ${plural(summary.jobs_known, "job")}${summary.jobs_unfunded ? `, ${whole(summary.jobs_unfunded)} unfunded` : ""}`],
     ["Workers online", whole(summary.workers_online), plural(summary.devices_online, "device")],
     ["Device memory", memory(summary.memory_bytes), "of these workers"],
     summary.price !== "0" ? ["Price", money(summary.price, currency), "per TFLOPS-hour"] : ["Price", "Free"],

@@ -37,6 +37,7 @@ enum gm_entry_kind {
     GM_ENTRY_FEED = 25,       /* job, step: its data and its answers (feeds.h) */
     GM_ENTRY_DISPUTE = 26,    /* both leases: part of the ledger (dispute_records.h) */
     GM_ENTRY_OPTIONS = 27,    /* without a key: part of the ledger (options.h) */
+    GM_ENTRY_MODEL_PAY = 28,  /* day, name: what a model of device was paid (model_pay.h) */
     /* Without a key: the ledger was brought up to date from its copy, and the jobs do not know
        it yet. Holds the place in the log that they knew of. */
     GM_ENTRY_RESTORED = 32,
