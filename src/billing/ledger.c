@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "billing/calls.h"
 #include "billing/earnings_view.h"
+#include "billing/notices.h"
 #include "billing/statement.h"
 #include "buyer/buyer.h"
 #include "buyer/job_json.h"
@@ -96,6 +97,7 @@ static enum gm_status balance_report(struct account *account, struct gm_market *
     struct gm_message request = {.type = GM_MESSAGE_ACCOUNT_ASK, .account_ask.first = UINT64_MAX};
     struct gm_market_tour tour = {0};
     struct gm_earned pay;
+    struct gm_market_terms terms;
     uint64_t free_nano = 0;
     char text[GM_WIRE_TEXT_MAX + 1] = "";
     memcpy(request.account_ask.key, account->statement.key.bytes, GM_KEY_BYTES);
@@ -111,12 +113,13 @@ static enum gm_status balance_report(struct account *account, struct gm_market *
     }
     GM_TRY(gm_market_tour_end(&tour, err));
     GM_TRY(gm_market_earnings_get(market, &account->statement.key, &pay, err));
-    json_t *balance =
-        json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "event", "account", "key",
-                  gm_json_hex(account->statement.key.bytes, GM_KEY_BYTES), "free",
-                  gm_credits_json(free_nano), "held", gm_credits_json(pay.held_nano), "earned",
-                  gm_credits_json(pay.total_nano), "currency", gm_text_json(pay.currency),
-                  "earnings", gm_earnings_json(&pay, ""), "text", gm_text_json(text));
+    GM_TRY(gm_market_terms_get(market, &terms, err));
+    json_t *balance = json_pack(
+        "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "event", "account", "key",
+        gm_json_hex(account->statement.key.bytes, GM_KEY_BYTES), "free", gm_credits_json(free_nano),
+        "held", gm_credits_json(pay.held_nano), "earned", gm_credits_json(pay.total_nano),
+        "currency", gm_text_json(pay.currency), "earnings", gm_earnings_json(&pay, ""), "text",
+        gm_text_json(text), "notices", gm_notices_json(&terms, pay.currency));
     if (account->statement.is_operator)
         (void)json_object_set_new(balance, "operator", json_true());
     account->balance = balance;

@@ -107,6 +107,8 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
         (void)json_object_set_new(
             object, "real_tokens_per_s",
             json_real((double)view->tokens_per_s * (double)view->real_ppm / GM_PPM));
+    if (view->owner[0] != '\0')
+        (void)json_object_set_new(object, "owner", gm_text_json(view->owner));
     (void)json_object_set_new(object, "working", json_integer((json_int_t)view->working));
     (void)json_object_set_new(object, "lost_rounds", json_integer((json_int_t)view->lost_rounds));
     (void)json_object_set_new(object, "usable",

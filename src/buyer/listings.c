@@ -93,6 +93,8 @@ static json_t *worker_json(const struct gm_msg_worker_info *info)
         gm_json_text((const char *)info->version.data, info->version.size_bytes), "trouble",
         gm_json_text((const char *)info->trouble.data, info->trouble.size_bytes));
     (void)json_object_update_new(worker, presence_json(info));
+    (void)json_object_set_new(worker, "name",
+                              gm_json_text((const char *)info->name.data, info->name.size_bytes));
     machines_add(worker, info->machines);
     return worker;
 }

@@ -41,7 +41,7 @@ curves = get(f"v1/curves/{JOB}?from=1&to=3")
 assert [step for step, _ in curves["losses"]] == [1, 2, 3] and curves["losses"][-1][1] == done["loss"]
 assert "losses" not in get(f"v1/jobs/{JOB}")
 [buyer] = get("v1/buyers")["rows"]
-assert (buyer["key"], buyer["jobs"], buyer["jobs_running"]) == (done["owner"], 2, 1), buyer
+assert (buyer["key"], buyer["jobs"], buyer["jobs_running"]) == (done["owner"], 2, 0), buyer
 [worker] = get(f"v1/workers?filter={WORKER}")["rows"]
 assert worker["hardware"] and float(worker["earned"]) > 0, worker
 for path in ("jobs?sort=colour", "jobs?limit=0", "jobs?offset=-1", f"curves/{JOB}?to=x"):
@@ -54,6 +54,7 @@ samples = (line.rsplit(" ", 1) for line in get("metrics").splitlines() if line[0
 metrics = {name: float(value) for name, value in samples}
 for name, wanted in {
     "gradmill_workers": 1, "gradmill_house_workers": 1, "gradmill_devices": 2, "gradmill_jobs_running": 1,
+    "gradmill_jobs_unfunded": 1,
     'gradmill_results_total{finding="accepted"}': worker["tasks_done"],
     "gradmill_work_flops_total": worker["accepted_flops"], "gradmill_price_credits": 1,
 }.items():

@@ -27,7 +27,7 @@ gm_test(NAME market_unreached SOURCES test_unreached.c rounds.c DEPENDS gm_marke
 gm_test(NAME market_restore SOURCES test_restore.c backups.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_random SOURCES test_random.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_faults SOURCES test_faults.c faults_clients.c faults_disk.c faults_invariants.c faults_ledger.c
-        faults_observe.c faults_oracle.c faults_reports.c faults_terms.c DEPENDS gm_market_kit)
+        faults_observe.c faults_oracle.c faults_reports.c faults_terms.c DEPENDS gm_market_kit gm_billing)
 if(TARGET market_faults) # the server's loading code reads the simulated clock
   target_link_options(market_faults PRIVATE -Wl,--wrap=gm_broker_time_now)
 endif()

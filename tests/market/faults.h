@@ -54,6 +54,8 @@ enum {
     X(FEE_CHANGED, "leases whose pay left escrow under another fee")                               \
     X(BARE_START, "starts without the terms")                                                      \
     X(SETTLED, "settlements to keys that also had bought credits")                                 \
+    X(BANK_PAID, "payments of listed earnings")                                                    \
+    X(BANK_REFUSED, "payments that only bought credits would have covered")                        \
     X(FETCHED_REMOVED, "paid jobs that were removed after their fetch")                            \
     X(UNFETCHED_KEPT, "paid jobs that outlasted --keep-jobs without a fetch")                      \
     X(RESTORE_OLDER, "restores of a backup that was not the newest")                               \
@@ -327,6 +329,8 @@ bool gm_faults_clients_finished(const struct gm_faults *faults);
 void gm_faults_options_draw(struct gm_faults *faults);
 /* Has a worker name a payout address, or the operator settle. */
 void gm_faults_payout_act(struct gm_faults *faults);
+/* Books a payment of a little more than `nano` twice, and returns whether the broker took it. */
+bool gm_faults_payment_try(struct gm_faults *faults, const struct gm_key *key, uint64_t nano);
 /* Lets weeks pass after the last job, and checks that money has followed its terms. */
 void gm_faults_terms_check(struct gm_faults *faults);
 

@@ -92,6 +92,20 @@ void gm_faults_credit_try(struct gm_faults *faults, const struct gm_key *key, ui
     command->pending = false;
 }
 
+bool gm_faults_payment_try(struct gm_faults *faults, const struct gm_key *key, uint64_t nano)
+{
+    credit_add(faults, key, nano, true);
+    struct gm_faults_command *command = &faults->commands[faults->command_count - 1];
+    command->message.credit.earnings = 1;
+    for (int attempt = 0; attempt < 2; attempt++) {
+        command_try(faults, command);
+        if (command->booked != 0 && gm_faults_random_below(faults, 4) == 0)
+            gm_faults_broker_start(faults);
+    }
+    command->pending = false;
+    return command->booked != 0;
+}
+
 static void buyer_make(struct gm_faults *faults, struct gm_faults_buyer *buyer)
 {
     uint8_t seed[GM_KEY_SIZE];

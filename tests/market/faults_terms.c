@@ -6,11 +6,14 @@
 #include <string.h>
 
 #include "base/os/clock.h"
+#include "billing/statement.h"
 #include "broker/report/tables.h"
 #include "faults.h"
+#include "trust/token/token_folder.h"
 #include "trust/token/token_payout.h"
 
 enum { CHAIN = 10, STAKE_PPM = 300000, NOTICE_MS = 2000, KEPT_MS = 3 * GM_DAY_MS, DAYS = 12 };
+enum { PAYDAY = 8 }; /* The last pay leaves escrow on this day. */
 
 static bool one_in(struct gm_faults *faults, uint64_t bound)
 {
@@ -199,6 +202,48 @@ static void worker_money_move(struct gm_faults *faults)
                          out);
 }
 
+/* The operator's list said this of a key when the ledger had `number` entries. */
+struct listed {
+    const struct gm_key *key;
+    uint64_t number, unpaid_nano;
+};
+
+/* Pays a worker what the operator's list shows, and then tries to pay it more. */
+static struct listed bank_pay(struct gm_faults *faults)
+{
+    const struct gm_message ask = {.type = GM_MESSAGE_BALANCES_ASK};
+    const uint64_t slack_nano = 2 * GM_FAULTS_COMMANDS_MAX; /* Amounts carry a command's number. */
+    struct listed listed = {.key = worker_draw(faults)};
+    char hex[GM_KEY_HEX_SIZE];
+    uint64_t free_nano = 0;
+    const struct gm_bytes text =
+        gm_sim_ask(faults->sim, &faults->sim->market.key, &ask)->listing.rows;
+    json_t *rows = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
+    cr_assert_not_null(rows);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        if (strcmp(json_string_value(json_object_get(row, "key")),
+                   gm_key_public_hex(hex, &listed.key->public_key)) != 0)
+            continue;
+        listed.unpaid_nano = (uint64_t)json_integer_value(json_object_get(row, "unpaid"));
+        free_nano = (uint64_t)json_integer_value(json_object_get(row, "free"));
+    }
+    json_decref(rows);
+    listed.number = faults->at->broker->ledger.book.next;
+    if (listed.unpaid_nano < slack_nano)
+        return listed;
+    GM_FAULTS_CHECK(faults,
+                    gm_faults_payment_try(faults, listed.key, listed.unpaid_nano - slack_nano),
+                    "bank: earnings that are listed cannot be booked");
+    faults->counts[GM_FAULTS_BANK_PAID]++;
+    if (faults->at->config.partition_count > 0) /* Another partition may have more earnings. */
+        return listed;
+    GM_FAULTS_CHECK(faults, !gm_faults_payment_try(faults, listed.key, slack_nano),
+                    "bank: more is paid than was earned");
+    faults->counts[GM_FAULTS_BANK_REFUSED] += free_nano > listed.unpaid_nano + slack_nano;
+    return listed;
+}
+
 static void restart_or_restore(struct gm_faults *faults, size_t backup)
 {
     if (backup < faults->disk.backup_count && one_in(faults, 3)) {
@@ -210,8 +255,9 @@ static void restart_or_restore(struct gm_faults *faults, size_t backup)
     }
 }
 
-static void weeks_pass(struct gm_faults *faults)
+static struct listed weeks_pass(struct gm_faults *faults)
 {
+    struct listed listed = {.key = NULL};
     const size_t backup = faults->disk.backup_count;
     bool paid[GM_FAULTS_JOBS_MAX];
     time_pass(faults, 0);
@@ -230,6 +276,8 @@ static void weeks_pass(struct gm_faults *faults)
         time_pass(faults, 0);
         time_pass(faults, GM_DAY_MS);
         kept_terms_check(faults);
+        if (day == PAYDAY)
+            listed = bank_pay(faults);
         worker_money_move(faults);
         gm_faults_payout_act(faults);
         for (size_t i = 0; i < faults->job_count; i++) {
@@ -240,6 +288,7 @@ static void weeks_pass(struct gm_faults *faults)
         }
         gm_faults_ledger_write(faults);
     }
+    return listed;
 }
 
 /* ---- each key's pay ---- */
@@ -294,10 +343,12 @@ static void move_add(struct gm_faults *faults, const struct gm_faults_posting *p
     }
 }
 
-static void payslip_check(struct gm_faults *faults, const struct gm_machine *worker)
+static void payslip_check(struct gm_faults *faults, const struct gm_machine *worker,
+                          const struct listed *listed)
 {
     const struct gm_bytes id = {worker->key.public_key.bytes, GM_KEY_BYTES};
     struct payslip slip = {.posting_count = 0};
+    int64_t owed_nano = 0;
     for (size_t i = 0; i < faults->posting_count; i++) {
         const struct gm_faults_posting *posting = &faults->postings[i];
         for (uint32_t j = 0; j < posting->token.move_count; j++) {
@@ -306,7 +357,14 @@ static void payslip_check(struct gm_faults *faults, const struct gm_machine *wor
                 gm_bytes_equal(gm_account_owner_id(&move->to), id))
                 move_add(faults, posting, move, &slip);
         }
+        if (posting->token.number < listed->number)
+            owed_nano = slip.unpaid_nano;
     }
+    GM_FAULTS_CHECK(faults,
+                    listed->key != &worker->key || (int64_t)listed->unpaid_nano == owed_nano ||
+                        slip.has_staked || faults->at->config.partition_count > 0,
+                    "bank: %llu were listed, but %lld were earned and unpaid",
+                    (unsigned long long)listed->unpaid_nano, (long long)owed_nano);
     if (worker->liar || slip.has_forfeited)
         return;
     /* Each posting may round once. */
@@ -324,12 +382,79 @@ static void payslip_check(struct gm_faults *faults, const struct gm_machine *wor
         "settle: %lld were earned, and are never paid out", (long long)slip.unpaid_nano);
 }
 
+/* ---- statements ---- */
+
+static enum gm_status statements_add(void *ctx, const char *file, struct gm_bytes token,
+                                     struct gm_error *err)
+{
+    struct gm_statement *statements = ctx;
+    struct gm_posting_token posting;
+    int64_t change_nano;
+    (void)file;
+    GM_TRY(gm_posting_token_open(&posting, token, err));
+    cr_assert_neq(gm_statement_add(&statements[0], &posting, &change_nano),
+                  gm_statement_add(&statements[1], &posting, &change_nano));
+    return GM_OK;
+}
+
+/* Sums up, from the whole ledger, how a key's balance has changed before `end_day`. */
+static int64_t ledger_balance_nano(const struct gm_faults *faults, const struct gm_key *key,
+                                   uint64_t end_day)
+{
+    const bool is_operator = key == &faults->sim->market.key;
+    const struct gm_account own[] = {is_operator
+                                         ? gm_account_make(GM_ACCOUNT_OPERATOR, NULL)
+                                         : gm_account_make(GM_ACCOUNT_FREE, key->public_key.bytes),
+                                     gm_account_make(GM_ACCOUNT_HELD, key->public_key.bytes)};
+    int64_t nano = 0;
+    for (size_t i = 0; i < faults->posting_count; i++) {
+        const struct gm_posting_token *posting = &faults->postings[i].token;
+        for (uint32_t j = 0; j < 2 * posting->move_count && posting->issued_s / 86400 < end_day;
+             j++) {
+            const struct gm_posting_move *move = &posting->moves[j / 2];
+            nano += gm_account_compare(&move->to, &own[j % 2]) == 0 ? (int64_t)move->nano : 0;
+            nano -= gm_account_compare(&move->from, &own[j % 2]) == 0 ? (int64_t)move->nano : 0;
+        }
+    }
+    return nano;
+}
+
+/* Makes two adjoining statements from the entries that the broker hands to the key. */
+static void statements_check(struct gm_faults *faults, const struct gm_key *key)
+{
+    const uint64_t day =
+        faults->at->broker->ledger.book.day - gm_faults_random_below(faults, DAYS + 3);
+    const bool is_operator = key == &faults->sim->market.key;
+    struct gm_statement statements[] = {
+        {.key = key->public_key, .is_operator = is_operator, .end_day = day},
+        {.key = key->public_key,
+         .is_operator = is_operator,
+         .first_day = day,
+         .end_day = UINT64_MAX}};
+    struct gm_message ask = {.type = GM_MESSAGE_ACCOUNT_ASK};
+    do {
+        const struct gm_msg_account *told = &gm_sim_ask(faults->sim, key, &ask)->account;
+        cr_assert_eq(gm_token_sequence_read("", told->postings, statements_add, statements, NULL),
+                     GM_OK);
+        ask.account_ask.first = told->next;
+    } while (ask.account_ask.first != 0);
+    for (size_t i = 0; i < 2; i++) {
+        int64_t nano = statements[i].opening_nano;
+        const bool opens = nano == ledger_balance_nano(faults, key, statements[i].first_day);
+        for (size_t item = 0; item < GM_STATEMENT_ITEMS; item++)
+            nano += statements[i].sums_nano[item];
+        GM_FAULTS_CHECK(
+            faults, opens && nano == ledger_balance_nano(faults, key, statements[i].end_day),
+            "statement: that of key %02x differs from the ledger", key->public_key.bytes[0]);
+    }
+}
+
 void gm_faults_terms_check(struct gm_faults *faults)
 {
     const struct gm_market_sim *market = &faults->sim->market;
     if (faults->sim->options.pool)
         return;
-    weeks_pass(faults);
+    const struct listed listed = weeks_pass(faults);
     for (size_t i = 0; i < market->machine_count; i++)
         address_name(faults, &market->machines[i].key, 2);
     time_pass(faults, GM_DAY_MS);
@@ -338,5 +463,8 @@ void gm_faults_terms_check(struct gm_faults *faults)
         shown_cost_check(faults, i);
     (void)gm_faults_ledger_check(faults);
     for (size_t i = 0; i < market->machine_count; i++)
-        payslip_check(faults, &market->machines[i]);
+        payslip_check(faults, &market->machines[i], &listed);
+    statements_check(faults, listed.key);
+    statements_check(faults, &faults->buyers[gm_faults_random_below(faults, GM_FAULTS_BUYERS)].key);
+    statements_check(faults, &market->key);
 }

@@ -182,8 +182,8 @@ static void counts_put(const struct gm_broker *broker, struct gm_buf *out)
 
 static void census_put(const struct gm_broker_census *census, struct gm_buf *out)
 {
-    metric_put(out, "gradmill_jobs_running", "gauge", "Running jobs.",
-               (double)census->jobs_running);
+    metric_put(out, "gradmill_jobs_running", "gauge", "Running jobs, including those that wait.",
+               (double)(census->jobs_running + census->jobs_unfunded));
     metric_put(out, "gradmill_jobs_unfunded", "gauge", "Jobs that their budget keeps waiting.",
                (double)census->jobs_unfunded);
     metric_put(out, "gradmill_workers", "gauge", "Untrusted workers with a device that takes work.",

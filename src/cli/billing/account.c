@@ -9,6 +9,7 @@
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "billing/earnings_view.h"
+#include "billing/notices.h"
 #include "billing/payment_file.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
@@ -123,6 +124,7 @@ static void balance_print(struct statement *statement, const gradmill_record *ac
                                       earnings_row_print, NULL);
     if (text[0] != '\0')
         gm_plain_print(stdout, "  %s\n", text);
+    gm_notices_rows_emit(json_object_get(account->object, "notices"), earnings_row_print, NULL);
 }
 
 static bool event_show(struct gm_cli_call *call, const gradmill_record *event)

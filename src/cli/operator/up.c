@@ -308,7 +308,8 @@ static void ready_print(const struct up *up)
                       "rented or other people's machines, whose steps a second one repeats");
     worker_line_print(up, "vouched_worker",
                       "machines of your own, for which you vouch, so keep this line from others");
-    (void)puts("Add --label NAME to tell them apart in gradmill status.");
+    (void)puts("Add --label NAME to tell them apart in gradmill status. A PC that somebody uses,\n"
+               "also with Windows, takes either line so: gradmill service install --join \"LINE\"");
     (void)printf("\nFor one buyer on another machine, until %s (gradmill invite admits more):\n",
                  invitation_expiry(up, "buyer", expiry));
     gm_plain_print(stdout, "  echo '%s' | gradmill join -\n", invitation_text(up, "buyer", "line"));
