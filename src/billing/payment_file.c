@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/buf_print.h"
+#include "base/file.h"
 #include "base/json/json_get.h"
 #include "base/text.h"
 #include "base/text_view.h"
@@ -161,11 +162,6 @@ static enum gm_status rows_read(struct reading *reading, const char *path, struc
             return gm_error_at(err, status, "nothing was booked: %s:%llu", path,
                                (unsigned long long)line);
     }
-    if (reading->column_count == 0)
-        return gm_error_set(err, GM_INVALID,
-                            "%s has no header with the columns reference, key and amount; gradmill "
-                            "account --all --csv writes such a file",
-                            path);
     return GM_OK;
 }
 
@@ -188,9 +184,23 @@ enum gm_status gm_payment_file_read(const char *path, struct gm_buf *out, struct
     struct gm_buf text;
     gm_buf_init(&text, FILE_BYTES_MAX);
     gm_csv_init(&reading.csv);
-    enum gm_status status = text_read(path, &text, err);
+    const enum gm_status decoded = text_read(path, &text, err);
+    enum gm_status status = decoded;
+    /* Excel saves in the system's code page. Its bytes do as they are, since our cells are ASCII.
+     */
+    if (decoded == GM_INVALID) {
+        text.size_bytes = 0;
+        status = gm_file_read(path, &text, err);
+    }
     if (status == GM_OK)
         status = rows_read(&reading, path, gm_buf_view(&text), err);
+    if (status == GM_OK && reading.column_count == 0)
+        status = decoded != GM_OK
+                     ? decoded
+                     : gm_error_set(err, GM_INVALID,
+                                    "%s has no header with the columns reference, key and amount; "
+                                    "gradmill account --all --csv writes such a file",
+                                    path);
     json_decref(reading.lines);
     gm_csv_fini(&reading.csv);
     gm_buf_fini(&text);

@@ -35,14 +35,16 @@ static void greet(int who, const char *name)
     cr_assert_eq(gm_desk_ask(desk, who, &hello)->type, GM_MESSAGE_HELLO_OK);
 }
 
-/* Computes a task for `ms`, and then takes a second to upload it. */
+/* Computes a task for `ms`, whose audit then takes the broker a second. */
 static void task_do(int who, uint64_t ms)
 {
     story_begin(&payday.story, who, payday.request++);
     gm_desk_tick(desk, ms);
     story_attest(&payday.story, who);
+    desk->checks_held = true;
+    cr_assert_eq(gm_desk_upload(desk, who, &payday.story.work)->verdict.state, GM_VERDICT_PENDING);
     gm_desk_tick(desk, 1000);
-    cr_assert_eq(gm_desk_upload(desk, who, &payday.story.work)->verdict.state, GM_VERDICT_ACCEPTED);
+    gm_desk_checked(desk, desk->check_lease, GM_BROKER_OUTCOME_RIGHT);
 }
 
 /* Counts a paid lease of one second, as the step that settles it would. */
@@ -77,7 +79,8 @@ Test(public, a_models_pay_and_time_outlast_a_restart_and_count_for_thirty_days)
     sums_read();
     cr_assert_str_eq(sums[0].name, "RTX 4090");
     cr_assert_eq(sums[0].ms, 5000);
-    cr_assert(held > 1000 && sums[0].nano - held * 3 / 4 <= 2);
+    cr_assert(held > 100 && sums[0].nano - held * 3 / 4 <= 2, "%llu of %llu",
+              (unsigned long long)sums[0].nano, (unsigned long long)held);
     cr_assert_eq(sums[1].ms, 0);
     payday_wait(&payday, 1);
     sums_read();
@@ -121,6 +124,18 @@ Test(public, a_flood_of_names_displaces_no_model_and_grows_neither_the_store_nor
     cr_assert_eq(page.status, GM_OK);
     cr_assert(strstr((char *)page.data, "card") != NULL && strchr((char *)page.data, '<') == NULL);
     gm_buf_fini(&page);
+}
+
+Test(public, a_stored_row_keeps_its_meaning)
+{
+    /* The key is the day 20824 and a name, and the value is {0: 1000 ms, 1: 23 nano-credits}. */
+    const struct gm_entry entry = {.key = {GM_ENTRY_MODEL_PAY, 12, "\x58\x51\0\0\0\0\0\0H100"},
+                                   .value = {(const uint8_t *)"\xa2\0\x19\x03\xe8\x01\x17", 7}};
+    payday_open(&payday, &(struct gm_broker_config){0}, 4);
+    cr_assert_eq(gm_store_apply(desk->store, &entry, 1, NULL), GM_OK);
+    gm_desk_restart(desk);
+    cr_assert_eq(gm_broker_model_pay_sum(desk->broker, 20824, sums), GM_OK);
+    cr_assert(strcmp(sums[0].name, "H100") == 0 && sums[0].ms == 1000 && sums[0].nano == 23);
 }
 
 static size_t count_of(struct gm_bytes rows, const char *text)

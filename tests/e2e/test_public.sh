@@ -94,3 +94,9 @@ operate invite --role worker 2>/dev/null | grep -qx 'gradmill service install --
 operate invite 2>/dev/null >"$dir/both.txt"
 grep -q '^gradmill service install' "$dir/both.txt" || fail "an invitation for both roles does not lend a machine"
 XDG_CONFIG_HOME=$dir/guest "$gradmill" join - <"$dir/both.txt" | grep -q 'worker,buyer' || fail "join does not read both lines"
+
+finish TERM broker
+rm -r "$dir/broker"
+tar -xJf "$(dirname "$0")/../stored/store21-models.txz" -C "$dir" --no-same-owner
+page_start --public-page
+get "${url}v1/public" | grep -q '"price":"1000000".*"models":' || fail "a stored broker with models has no page"

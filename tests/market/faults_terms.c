@@ -234,12 +234,12 @@ static struct listed bank_pay(struct gm_faults *faults)
         return listed;
     GM_FAULTS_CHECK(faults,
                     gm_faults_payment_try(faults, listed.key, listed.unpaid_nano - slack_nano),
-                    "bank: earnings that are listed cannot be booked");
+                    "bank: the listed earnings of key %.8s cannot be booked", hex);
     faults->counts[GM_FAULTS_BANK_PAID]++;
     if (faults->at->config.partition_count > 0) /* Another partition may have more earnings. */
         return listed;
     GM_FAULTS_CHECK(faults, !gm_faults_payment_try(faults, listed.key, slack_nano),
-                    "bank: more is paid than was earned");
+                    "bank: key %.8s is paid more than it has earned", hex);
     faults->counts[GM_FAULTS_BANK_REFUSED] += free_nano > listed.unpaid_nano + slack_nano;
     return listed;
 }

@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "broker/billing/model_pay.h"
 #include "broker/billing/terms.h"
-#include "broker/state/table.h"
+#include "broker/state/reply.h"
 
 static void pay_terms_write(uint64_t price, uint64_t fee_ppm, const char *currency,
                             struct gm_buf *out)
