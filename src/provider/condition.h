@@ -31,7 +31,7 @@ struct gm_state_facts {
 };
 
 struct gm_owner_state {
-    const char *word;   /* docs/reference/worker.md lists these words. */
+    const char *word;   /* docs/reference/service.md lists these words. */
     const char *reason; /* The time in this state is counted under this name (provider/day.h). */
     bool may_work;      /* No limit or failure on this machine keeps the worker from tasks. */
     char why[GM_CONDITION_WHY_SIZE];

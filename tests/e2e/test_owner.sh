@@ -9,6 +9,7 @@ own() { # VERB [OPTIONS]: of worker a
     shift
     "$gradmill" "$verb" --dir "$dir/a" "$@"
 }
+works='\(computing\|idle\)'
 own_says() { own top --json 2>/dev/null | grep -q "$1"; }
 
 market_open "$1"
@@ -26,28 +27,28 @@ until_true own_says '"accepted":[1-9]'
 # `top` fits the terminal's width, and prints plain text into a pipe.
 for columns in 80 120; do
     COLUMNS=$columns own top >"$dir/top.txt" || fail "top ended with $?"
-    for part in '^worker  [0-9a-f]\{64\}$' '^state   working$' '^work    [0-9]* task' '^slot 0  cpu'; do
+    for part in '^worker  [0-9a-f]\{64\}$' "^state   $works" '^work    [0-9]* task' '^slot 0  cpu'; do
         grep -q "$part" "$dir/top.txt" || fail "no $part in: $(cat "$dir/top.txt")"
     done
     ! grep -q '^earned' "$dir/top.txt" || fail "top shows earnings at a free broker"
     [ -z "$(awk -v columns=$columns 'length >= columns' "$dir/top.txt")" ] || fail "wider than $columns"
     [ -z "$(LC_ALL=C tr -d '\n -~' <"$dir/top.txt")" ] || fail "top writes more than plain text"
 done
-own status --worker | grep -q '^state   working' || fail "status --worker says something else"
+own status --worker | grep -q "^state   $works" || fail "status --worker says something else"
 [ "$(stat -c %a "$dir/a/control")" = 600 ] || fail "others may steer the worker"
 
 # A paused worker computes nothing, though verdicts on its earlier results may still arrive.
 own pause | grep -q '^state   waiting: paused by its owner' || fail "pause does not say so"
 own_says '"state":"waiting"' || fail "it was not paused"
-own resume | grep -q '^state   working' || fail "resume does not say so"
+own resume | grep -q "^state   $works" || fail "resume does not say so"
 own pause --for 1s >"$dir/pause.txt"
-until_true own_says '"state":"working"'
+until_true own_says "\"state\":\"$works"
 
 # SIGUSR1 suspends the worker, and SIGCONT resumes it.
 kill -USR1 "$(pid_of a)"
 until_true own_says '"state":"suspended"'
 kill -CONT "$(pid_of a)"
-until_true own_says '"state":"working"'
+until_true own_says "\"state\":\"$works"
 
 own finish | grep -q '^state   finishing' || fail "finish does not say so"
 code=0

@@ -66,6 +66,7 @@ kill -CONT "$(pid_of slow)"
 gradmill=$earlier
 is_refused slow "$ours"
 is_refused house "$ours"
+top_says house "state outdated" || fail "the state is not outdated"
 [ "$(grep -c "key $(key_hex slow) is refused" "$dir/broker.log")" -eq 1 ] || fail "the broker does not name a refused key once"
 buyer_refused "$ours" status
 buyer_refused "$ours" fetch "$job" --out "$dir/refused"

@@ -76,7 +76,7 @@ until_true own_says 'monthly traffic cap of 1.00 MB; resumes on 2'
 finish KILL a
 echo "1000000000 999999999 999999999" >"$dir/a/traffic"
 own_start --max-traffic 15MB
-until_true own_says '"state":"working".*"slots":\[{'
+until_true own_says '"state":"idle".*"slots":\[{'
 head -c 5000000 /dev/zero >"$dir/text.txt"
 job_write large 2 2 0
 finish TERM house

@@ -1,12 +1,18 @@
 #!/bin/sh
-# install.sh GRADMILL [real]: tests installing, changing and removing a worker's systemd user
+# install.sh GRADMILL LAPTOP|real: tests installing, changing and removing a worker's systemd user
 # service. With "real", the user's real systemd manages it, as in the container of systemd.sh.
 . tests/e2e/market.sh
 . tests/service/lib.sh
+. tests/service/laptop.sh
 market_open "$1"
-real=${2:-}
-export OCL_ICD_VENDORS=/dev/null CUDA_VISIBLE_DEVICES=
-[ -n "$real" ] || service_manager_start
+if [ "$2" = real ]; then
+    export OCL_ICD_VENDORS=/dev/null CUDA_VISIBLE_DEVICES=
+    real=yes small='--threads 1 --memory 64MiB' devices=cpu tested=cpu
+else
+    laptop_gpus "$2"
+    service_manager_start
+    real='' small='--memory 64MiB' devices=gpus tested=cuda:0
+fi
 job_write job 2 2 0
 broker_start --price 1000 --closed
 line="broker $(key_hex broker) at $address"
@@ -31,8 +37,7 @@ expect() { # CODE PATTERN ARGUMENT...
     [ "$code" = "$wanted" ] || fail "$* ended with $code, and not with $wanted"
     said "$pattern"
 }
-said() { grep -q -e "$1" "$dir/said.log" || fail "nothing was said of \"$1\""; }
-unsaid() { ! grep -e "$1" "$dir/said.log" || fail "\"$1\" was said"; }
+says() { grep -q -e "$1" "$dir/said.log"; } # The patterns here match single lines.
 worker_pid() { if [ -n "$real" ]; then service_do show --value -p MainPID; else pid_of service; fi; }
 words() { tr '\0' '\n' <"/proc/$(worker_pid)/cmdline"; }
 has_word() { words | grep -qxF -e "$1"; }
@@ -68,14 +73,13 @@ expect 4 'installed no service' service uninstall
 
 echo take >my.policy
 echo "$invitation" >"$dir/invitation"
-small='--threads 1 --memory 64MiB'
 # shellcheck disable=SC2086 # These are several words.
 expect 0 'per hour' service install - $small --test-for 200ms --dir state --policy my.policy --label "$odd" \
     --proxy none <"$dir/invitation"
-said 'cpu: [1-9][0-9]* right result'
+said "$tested: [1-9][0-9]* right result"
 said 'exec .* service desktop$'
 service_do is-enabled >/dev/null || fail "the service would not start with the machine"
-for word in "$odd" "$PWD/state" "$PWD/my.policy" cpu --idle 5m --mains --yield --paid-only; do
+for word in "$odd" "$PWD/state" "$PWD/my.policy" $devices --idle 5m --mains --yield --paid-only; do
     has_word "$word" || fail "the worker lacks $word: $(words)"
 done
 # The worker's answer to "glance" is what the tray icon shows on Windows.
@@ -83,7 +87,7 @@ glance_says() {
     python3 -c 'import socket; s = socket.socket(socket.AF_UNIX); s.connect("state/control"); s.send(b"glance\n")
 print(s.makefile().readline())' 2>/dev/null | grep -q -e "$1"
 }
-until_true glance_says '"paused":false,.*"lines":\["earned: 0 credits in all'
+until_true glance_says '"paused":false,.*"lines":\["balance: 0 credits available","earned: 0 credits in all'
 ! { words && cat "$unit" "$env"; } | grep -e "${invitation##* }" || fail "the invitation was kept"
 [ "$(stat -c %a "$env")" = 600 ] || fail "others can read the settings"
 [ -s "$HOME/.config/autostart/gradmill-desktop.desktop" ] || fail "the desktop will not report"
@@ -97,12 +101,13 @@ expect 0 . resume
 
 echo 'MINE="by hand"' >>"$env"
 # shellcheck disable=SC2086
-expect 0 'passed the test under load at the last' service install $small --no-idle --no-mains --no-yield --no-paid-only
+expect 0 'passed the test under load at the last' service install $small --unset label --no-idle --no-mains --no-yield --no-paid-only
 unsaid 'Comparing results'
 for word in "$odd" --idle --mains --yield --paid-only; do
     ! has_word "$word" || fail "the worker still has $word"
 done
 has_word --no-paid-only || fail "the worker declines unpaid tasks"
+[ "$(readlink "/proc/$(worker_pid)/cwd")" = "$dir/$odd" ] || fail "the policy's programs are out of reach"
 has_word "$dir/$odd/state" || fail "the worker has left its folder"
 tr '\0' '\n' <"/proc/$(worker_pid)/environ" | grep -qx 'MINE=by hand' || fail "the owner's variable is gone"
 

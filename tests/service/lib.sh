@@ -9,7 +9,7 @@
 # The worker's output is in $dir/service.log and its process id in $dir/service.pid, so `runs
 # service` and `pid_of service` work. It inherits only the variables that begin with GM_ or end in
 # SAN_OPTIONS, and DBUS_SYSTEM_BUS_ADDRESS.
-# shellcheck shell=sh disable=SC2154 # market.sh sets $dir.
+# shellcheck shell=sh disable=SC2154 # market.sh sets $dir and $gradmill.
 
 service_tools=$PWD/tests/service
 
@@ -24,3 +24,15 @@ service_manager_start() {
 }
 
 service_do() { systemctl --user "$@" gradmill-worker.service; }
+
+# Runs gradmill and expects this exit code. `says` joins the output's lines, since a message may be
+# wrapped anywhere.
+run() { # CODE ARGUMENT...
+    wanted=$1 code=0
+    shift
+    PATH=${tools:-$PATH} "$gradmill" "$@" >"$dir/said.log" 2>&1 || code=$?
+    [ "$code" = "$wanted" ] || fail "$* ended with $code, and not with $wanted"
+}
+says() { tr -s '\n ' '  ' <"$dir/said.log" | grep -q -e "$1"; }
+said() { says "$1" || fail "nothing was said of \"$1\""; }
+unsaid() { ! says "$1" || fail "\"$1\" was said"; }

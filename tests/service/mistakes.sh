@@ -1,10 +1,11 @@
 #!/bin/sh
-# mistakes.sh GRADMILL: checks that an owner's common mistakes with the worker service lose neither
+# mistakes.sh GRADMILL LAPTOP: checks that an owner's common mistakes with the service lose neither
 # the key nor the pay, and that each is reported.
 . tests/e2e/market.sh
 . tests/service/lib.sh
+. tests/service/laptop.sh
 market_open "$1"
-export OCL_ICD_VENDORS=/dev/null CUDA_VISIBLE_DEVICES=
+laptop_gpus "$2"
 service_manager_start
 job_write job 2 2 0
 mint=EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v contract=0x1111111111111111111111111111111111111111
@@ -12,17 +13,6 @@ token=0x3333333333333333333333333333333333333333
 broker_start --price 1000 --pays-on "solana:$mint:6" --pays-on "8453:$contract:6:$token"
 cd "$dir" || fail "no folder"
 
-# Runs gradmill and expects this exit code. `says` joins the output's lines, since a message may be
-# wrapped anywhere.
-run() { # CODE ARGUMENT...
-    wanted=$1 code=0
-    shift
-    PATH=${tools:-$PATH} "$gradmill" "$@" >said.log 2>&1 || code=$?
-    [ "$code" = "$wanted" ] || fail "$* ended with $code, and not with $wanted"
-}
-says() { tr -s '\n ' '  ' <said.log | grep -q -e "$1"; }
-said() { says "$1" || fail "nothing was said of \"$1\""; }
-unsaid() { ! says "$1" || fail "\"$1\" was said"; }
 lend() { run 0 service install --threads 1 --memory 64MiB --test-for 0 --no-mains --no-yield "$@"; }
 top_says() { "$gradmill" top --json 2>/dev/null | grep -q -e "$1"; }
 top_has() { top_says "$1" || fail "top lacks $1"; }
@@ -80,19 +70,19 @@ service_do restart || fail "the service does not start with its earlier key"
 top_has '"machine":{"paid":[1-9]'
 [ "$(key_hex first/worker)" = "$key" ] || fail "worker.key.pub is that of another key"
 
-# ---- Changing the folder keeps the key, and dropped or harmful options are reported. ----
+# ---- Changing the folder keeps the key, and harmful options are reported. ----
 
 lend --dir second --for 9h --until "$(date -d '9 hours' +%H:%M)" --exit-when-idle 9h --lie gradient
 top_has "\"worker\":\"$key\""
 cmp first/worker.key second/worker.key || fail "the key depends on the old folder"
-said 'no longer apply: --max-download 90Mbit --label "a --b \\"c\\"" --no-idle '
+said "Its options: .*--max-download 90Mbit --label 'a --b \"c\"'"
 for option in --for --until --exit-when-idle --lie; do said "Warning: $option "; done
 
 # The installation must warn of a missing sensor exactly if the worker lacks it, which depends on
 # this machine.
 mkdir third
 key_make third/worker
-lend --dir third --no-idle --max-temperature 150
+lend --reset --dir third --no-idle --max-temperature 150
 top_has "\"worker\":\"$key\""
 until_true top_says '"slots":\[{'
 if top_says '"temperature_c"'; then unsaid 'sensor for its limit'; else said 'as now: cpu (--max-temperature)'; fi

@@ -93,6 +93,8 @@ UNIT = "gradmill-worker.service"
 match sys.argv[1:]:
     case ["--user", "show-environment" | "daemon-reload"]:
         pass
+    case ["--user", "enable", _] if (state / "service.refuses").exists():
+        sys.exit("Failed to enable unit: Access denied")
     case ["--user", "enable", path] if Path(path).name == UNIT and Path(path).is_file():
         enabled.write_text(path)
     case ["--user", "disable", "--now", name] if name == UNIT:

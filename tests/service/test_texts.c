@@ -65,7 +65,7 @@ Test(service, settings_that_were_written_by_hand_are_read_and_kept)
     cr_assert_str_eq(value, "$a \"b\" \\");
 }
 
-static const char *options_of(const char *const *list, bool has_gpu)
+static const char *options_of(const char *const *list, const char *installed)
 {
     static const struct gm_option table[] = {GM_SERVICE_OPTIONS,
                                              {"--idle", "TIME", "", NULL},
@@ -81,19 +81,36 @@ static const char *options_of(const char *const *list, bool has_gpu)
     static const struct gm_verb_text verb = {.name = "service", .options = table};
     struct gm_args args;
     cr_assert_eq(gm_args_from_list(&verb, list, &args, NULL), GM_OK);
-    cr_assert_eq(gm_service_options_complete(&args, has_gpu, NULL), GM_OK);
+    struct gm_names words = {.count = 0};
+    if (installed != NULL) {
+        cr_assert_eq(gm_service_options_split(installed, &words), GM_OK);
+        cr_assert_eq(gm_service_options_keep(&args, &words, true, NULL), GM_OK);
+    }
+    cr_assert_eq(gm_service_options_complete(&args, NULL), GM_OK);
     gm_service_options_write(output_reset(), &args, true, gm_service_option_quoted_append);
+    gm_names_fini(&words);
     return gm_service_buf_string(&out);
 }
 
-Test(service, the_defaults_take_the_gpus_and_give_way_to_the_owners_options)
+Test(service, the_defaults_give_way_to_the_owners_options)
 {
-    cr_assert_str_eq(options_of(NULL, true), "--idle 5m --mains --yield --paid-only --device gpus");
-    cr_assert_str_eq(options_of(GM_WORDS("idle=1h", "no-yield", "proxy=http://a:secret@b"), false),
-                     "--idle 1h --mains --paid-only --device cpu");
+    cr_assert_str_eq(options_of(NULL, NULL), "--idle 5m --mains --yield --paid-only");
+    cr_assert_str_eq(options_of(GM_WORDS("idle=1h", "no-yield", "proxy=http://a:secret@b"), NULL),
+                     "--idle 1h --mains --paid-only");
     cr_assert_eq(setenv("GRADMILL_DEVICE", "cuda:1", 1), 0);
-    cr_assert_str_eq(options_of(GM_WORDS("no-idle", "no-mains", "no-paid-only"), true),
+    cr_assert_str_eq(options_of(GM_WORDS("no-idle", "no-mains", "no-paid-only"), NULL),
                      "--no-paid-only --yield --device cuda:1");
+}
+
+Test(service, installed_options_stay_until_they_are_replaced_contradicted_or_unset)
+{
+    static const char installed[] = "--device a --device b --idle 1h --no-paid-only --grace 9s";
+    cr_assert_str_eq(options_of(NULL, installed), installed);
+    cr_assert_str_eq(options_of(GM_WORDS("backend=c", "no-idle", "paid-only", "mains"), installed),
+                     "--backend c --paid-only --mains --grace 9s");
+    cr_assert_str_eq(
+        options_of(GM_WORDS("unset=idle, --grace", "unset=no-yield", "device=c"), installed),
+        "--device c --no-paid-only --idle 5m --yield");
 }
 
 Test(service, all_gaps_have_one_command)
