@@ -1,6 +1,9 @@
 gm_test(NAME test_limits SOURCES test_limits.c test_hours.c test_policy.c test_traffic.c test_yield.c
   DEPENDS gm_limits)
 gm_test(NAME test_limits_owner SOURCES test_profit.c test_condition.c test_device_names.c DEPENDS gm_provider)
+if(TARGET test_limits_owner)
+  target_compile_definitions(test_limits_owner PRIVATE GM_STORED="${PROJECT_SOURCE_DIR}/tests/stored")
+endif()
 gm_test(NAME test_limits_read SOURCES test_read.c DEPENDS gm_limits_server)
 gm_test(NAME test_limits_control SOURCES test_control.c DEPENDS gm_limits_server LABELS tsan)
 gm_program(NAME limits_probe SOURCES probe.c DEPENDS gm_limits_server gm_desktop)

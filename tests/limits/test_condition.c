@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json/json_get.h"
 #include "gm_test.h"
 #include "provider/condition.h"
 #include "provider/day.h"
@@ -143,4 +144,13 @@ Test(day, a_night_is_summed_by_reason_and_sleep_is_not_counted_as_work)
     cr_assert_str_eq(row, "24 h: 6 h computing, 13 h waiting for you to leave, 4 h asleep or off");
     json_decref(list);
     json_decref(day);
+}
+
+Test(day, a_stored_day_is_read)
+{
+    json_t *tally = json_load_file(GM_STORED "/tally1-day.json", 0, NULL);
+    json_t *list = gm_day_json(json_object_get(tally, "day"), 1799216160);
+    cr_assert_str_eq(gm_json_text_get(json_array_get(list, 0), "text"), "1 s computing");
+    json_decref(list);
+    json_decref(tally);
 }

@@ -124,7 +124,9 @@ ask cancel "$job" >/dev/null
 finish TERM house
 finish TERM broker
 until_true state_is unreachable '.*127.0.0.1'
-run 0 service set --max-upload 20Mbit
+page=127.0.0.1:$((port + 2))
+while port_taken "${page#*:}"; do page=127.0.0.1:$((${page#*:} + 1)); done
+run 0 service set --http "$page"
 until_true shows top '24 h [^a-z]* s computing.* without its broker'
 
 # ---- Notices reach the log although nobody looks, and then all that an owner looks at. ----
@@ -132,7 +134,8 @@ until_true shows top '24 h [^a-z]* s computing.* without its broker'
 broker_start --price 100 --fee 40% --recommend '99.0.0 https://gradmill.example/get' \
     --message "<b>Payday</b> is the 3rd. $(seq -s ' ' 60)"
 until_true grep -q 'operator says' service.log
-for source in 'cat service.log' "$gradmill top" "$gradmill account" "$gradmill service status"; do
+for source in 'cat service.log' "$gradmill top" "$gradmill account" "$gradmill service status" \
+    "page_get home/.local/state/gradmill http://$page/v1/status"; do
     $source >said.log 2>&1
     said 'new terms from 2[-0-9]*.* 100 credits per TFLOPS-hour (now 1000 credits), and a fee of 40% (now 1%)'
     said 'recommends version 99.0.0.*https://gradmill.example/get'
@@ -142,6 +145,7 @@ done
 
 # ---- `top` fits its window, and keeps what matters. ----
 
+until_true state_is idle
 run 0 top
 [ "$(wc -l <said.log)" -gt 23 ] || fail "this status would fit anyway"
 for rows in 12 24; do

@@ -209,8 +209,7 @@ static void slots_add(json_t *rows, const json_t *view)
     const char *asked = gm_json_text_get(view, "devices");
     size_t i;
     if (json_array_size(slots) == 0)
-        row_add(rows, "devices", "%s: not opened until the worker may compute",
-                asked[0] != '\0' ? asked : "the default");
+        row_add(rows, "devices", "%s: not open yet", asked[0] != '\0' ? asked : "the default");
     json_array_foreach(slots, i, slot)
     {
         const uint64_t steps = gm_json_count_get(slot, "segment_steps");
