@@ -97,6 +97,7 @@ start stopped service set --device cpu --threads 1 --memory 64MiB --test-for 1h
 until_true grep -q 'under full load' stopped.log
 kill -TERM "$(pid_of stopped)"
 wait "$(pid_of stopped)" && fail "a stopped installation has succeeded"
+rm stopped.pid
 mv stopped.log said.log
 is_as_before
 
