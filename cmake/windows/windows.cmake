@@ -17,7 +17,7 @@ endif()
 
 # The linker imports only the DLLs that a program calls.
 set(CMAKE_C_STANDARD_LIBRARIES "-lws2_32 -lmswsock -liphlpapi -ladvapi32 -lbcrypt -lshell32 -lole32 -loleaut32 -luuid \
--luser32 -lgdi32 -luserenv -lpsapi -lntdll -lpowrprof -lsetupapi -lwtsapi32")
+-luser32 -lgdi32 -luserenv -lpsapi -lntdll -lpowrprof -lsetupapi -lwtsapi32 -lcomctl32")
 # Use Linux's 8 MB stack, which threads inherit, instead of Windows' default of 1 MB.
 add_link_options(LINKER:--stack,8388608)
 

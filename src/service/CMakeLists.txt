@@ -1,8 +1,9 @@
 if(WIN32)
-  set(system logon_task.c tray.c)
+  set(system logon_task.c programs.c setup.c tray.c)
 else()
-  set(system systemd.c)
+  set(system setup_none.c systemd.c)
 endif()
+list(APPEND system setup_rule.c)
 gm_library(NAME gm_service FOLDER service
   SOURCES access.c command.c key.c options.c place.c plan.c service.c texts.c tray_rule.c ${system}
   DEPENDS gm_base gm_backend gm_limits_server gm_call gm_device gm_buyer gm_diagnostics)

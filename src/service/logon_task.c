@@ -6,15 +6,17 @@
 #include "base/file.h"
 #include "base/os/clock.h"
 #include "base/os/logon.h"
+#include "base/os/machine.h"
+#include "call/version.h"
 #include "limits/server/control.h"
 #include "service/command.h"
 #include "service/manager.h"
+#include "service/programs.h"
+#include "service/setup.h"
 #include "service/texts.h"
 #include "service/tray.h"
 
 enum { LOOK_MS = 100, START_WAIT_MS = 30000, NAME_SIZE = GM_LOGON_USER_SIZE + 32 };
-
-static const char TRAY_PROGRAM[] = "gradmill-tray.exe";
 
 static bool tray_is_running(void)
 {
@@ -39,7 +41,7 @@ static enum gm_status tray_stop(struct gm_error *err)
         struct gm_buf answer;
         if (gm_clock_monotonic_ms() > end_ms)
             return gm_error_set(err, GM_BUSY, "%s does not end: end it in the Task Manager",
-                                TRAY_PROGRAM);
+                                GM_TRAY_PROGRAM);
         gm_buf_init(&answer, GM_CONTROL_ANSWER_BYTES);
         asked = asked || gm_control_ask(folder, "quit", &answer, err) == GM_OK;
         gm_buf_fini(&answer);
@@ -47,15 +49,15 @@ static enum gm_status tray_stop(struct gm_error *err)
     return GM_OK;
 }
 
-/* Starts the tray program, by default in its own folder. If it inherited the terminal's folder,
-   that folder could not be removed. */
+/* Starts the tray program, by default in the user's home, since Windows cannot remove a folder in
+   which a program runs. */
 static enum gm_status tray_start_in(const char *working_folder, struct gm_error *err)
 {
-    char program[GM_PATH_MAX], folder[GM_PATH_MAX];
+    char program[GM_PATH_MAX];
     const uint64_t end_ms = gm_clock_monotonic_ms() + START_WAIT_MS;
-    GM_TRY(gm_service_sibling_path(TRAY_PROGRAM, program, err));
-    GM_TRY(gm_service_sibling_path(".", folder, err));
-    GM_TRY(gm_logon_program_start(program, working_folder != NULL ? working_folder : folder, err));
+    GM_TRY(gm_programs_path(GM_TRAY_PROGRAM, program, err));
+    GM_TRY(gm_logon_program_start(program, "",
+                                  working_folder != NULL ? working_folder : gm_user_home(), err));
     while (!tray_is_running()) {
         if (gm_clock_monotonic_ms() > end_ms)
             return gm_error_set(err, GM_UNAVAILABLE,
@@ -65,8 +67,11 @@ static enum gm_status tray_start_in(const char *working_folder, struct gm_error 
     return GM_OK;
 }
 
+/* The service of an earlier release has no lasting folder. */
 static enum gm_status tray_start(struct gm_error *err)
 {
+    if (!gm_programs_are_installed())
+        GM_TRY(gm_programs_install(err));
     return tray_start_in(NULL, err);
 }
 
@@ -86,19 +91,22 @@ static enum gm_status task_install(const struct gm_service *service, struct gm_e
     const char *working_folder = gm_service_working_folder(service, room);
     struct gm_buf xml;
     GM_TRY(task_name_make(user, name, err));
-    GM_TRY(gm_service_sibling_path(TRAY_PROGRAM, program, err));
+    GM_TRY(gm_programs_path(GM_TRAY_PROGRAM, program, err));
     gm_buf_init(&xml, GM_SERVICE_FILE_BYTES);
     gm_service_task_text(&xml, user, program, working_folder);
     const enum gm_status status = gm_logon_task_write(name, gm_service_buf_string(&xml), err);
     gm_buf_fini(&xml);
     GM_TRY(status);
+    GM_TRY(gm_programs_install(err));
+    gm_logon_app_add(program, GM_VERSION, GM_SETUP_UNINSTALL_WORD);
     GM_TRY(tray_start_in(working_folder, err));
     gm_device_message_log(
         service->notes,
         "The worker runs now and whenever you are logged on, also while the screen is "
-        "locked. Its icon beside the taskbar's clock pauses it and opens its log.");
-    gm_device_message_log(service->notes,
-                          "If you move the folder of %s, install the service again.", program);
+        "locked. Its icon beside the taskbar's clock shows its pay, pauses it and changes its "
+        "settings.");
+    gm_device_message_log(service->notes, "It runs from %s, and does not need the unpacked zip.",
+                          program);
     return GM_OK;
 }
 
@@ -107,25 +115,15 @@ static enum gm_status task_uninstall(struct gm_error *err)
     char user[GM_LOGON_USER_SIZE], name[NAME_SIZE];
     GM_TRY(task_name_make(user, name, err));
     GM_TRY(gm_logon_task_remove(name, err));
-    return tray_stop(err);
-}
-
-/* Checks that the tray program is beside this one. It is not if this one was run from a zip file,
-   since Windows then extracts it alone into a temporary folder. */
-static enum gm_status tray_check(struct gm_error *err)
-{
-    char program[GM_PATH_MAX];
-    GM_TRY(gm_service_sibling_path(TRAY_PROGRAM, program, err));
-    return gm_path_is_file(program)
-               ? GM_OK
-               : gm_error_set(err, GM_NOT_FOUND,
-                              "%s is missing: extract the whole zip into a folder that will stay",
-                              program);
+    GM_TRY(tray_stop(err));
+    gm_logon_app_remove();
+    gm_programs_remove();
+    return GM_OK;
 }
 
 const struct gm_service_manager *gm_service_manager_find(void)
 {
-    static const struct gm_service_manager task = {.check = tray_check,
+    static const struct gm_service_manager task = {.check = gm_programs_check,
                                                    .runs = tray_is_running,
                                                    .stop = tray_stop,
                                                    .resume = tray_start,
@@ -140,5 +138,5 @@ const char *gm_service_absence_advice(void)
     if (!gm_service_user_folder_find(folder))
         return NULL;
     return tray_is_running() ? "your service's icon says why it has stopped, and opens its log"
-                             : "to start your service, open gradmill-tray.exe";
+                             : "to start your service, open Gradmill in the Start menu";
 }

@@ -6,13 +6,14 @@
 
 #include "base/buf_print.h"
 #include "base/file.h"
-#include "base/mem.h"
 #include "base/os/child.h"
 #include "base/os/clock.h"
 #include "base/os/logon.h"
 #include "limits/server/control.h"
 #include "service/command.h"
 #include "service/place.h"
+#include "service/programs.h"
+#include "service/setup.h"
 #include "service/texts.h"
 #include "service/tray_rule.h"
 
@@ -38,7 +39,7 @@ static enum gm_status variables_set(const char *env, struct gm_error *err)
     return GM_OK;
 }
 
-/* Sets the variables of worker.env, and builds the worker's command line in `words`. The file is
+/* Sets the variables of worker.env, and builds the worker's arguments in `words`. The file is
    read at every start of the worker, so an edit takes effect at the next one. */
 static enum gm_status settings_apply(struct gm_names *words, struct gm_error *err)
 {
@@ -55,8 +56,7 @@ static enum gm_status settings_apply(struct gm_names *words, struct gm_error *er
     gm_buf_fini(&env);
     GM_TRY(status);
     (void)snprintf(grace, sizeof grace, "worker --grace %ds", GM_SERVICE_GRACE_S);
-    GM_TRY(gm_service_sibling_path("gradmill.exe", path, err));
-    if (gm_names_add(words, path) != GM_OK || gm_service_options_split(grace, words) != GM_OK ||
+    if (gm_service_options_split(grace, words) != GM_OK ||
         gm_service_options_split(options, words) != GM_OK)
         return gm_error_no_memory(err);
     return GM_OK;
@@ -70,26 +70,13 @@ static void log_rotate(const char *log)
         (void)!gm_path_rename(log, earlier, NULL);
 }
 
-static enum gm_status worker_spawn(struct tray *tray, const struct gm_names *words,
-                                   struct gm_error *err)
-{
-    const char **list = gm_mem_new(words->count + 1, sizeof *list);
-    if (list == NULL)
-        return gm_error_no_memory(err);
-    memcpy(list, words->names, words->count * sizeof *list);
-    log_rotate(tray->log);
-    const struct gm_child_setup setup = {.program = list[0], .words = list, .log = tray->log};
-    const enum gm_status status = gm_child_spawn(&tray->worker, &setup, err);
-    gm_mem_free(list);
-    return status;
-}
-
 static enum gm_status worker_start(struct tray *tray, struct gm_error *err)
 {
     struct gm_names words = {.count = 0};
     enum gm_status status = settings_apply(&words, err);
+    log_rotate(tray->log);
     if (status == GM_OK)
-        status = worker_spawn(tray, &words, err);
+        status = gm_programs_spawn(&tray->worker, &words, tray->log, err);
     gm_names_fini(&words);
     return status;
 }
@@ -114,9 +101,23 @@ static bool icon_show(struct tray *tray)
 {
     struct gm_tray_face face;
     json_t *glance = worker_ask(tray, "glance");
+    char news[GM_TRAY_TEXT_SIZE];
     gm_tray_appearance_make(&tray->state, glance, &face);
+    const bool is_shown = gm_tray_show(tray->icon, &face);
+    if (is_shown && gm_tray_news_take(&tray->state, glance, news))
+        gm_tray_notify(tray->icon, news);
     json_decref(glance);
-    return gm_tray_show(tray->icon, &face);
+    return is_shown;
+}
+
+/* The dialog is a process of its own, since a change of settings ends this one. */
+static void dialog_open(struct tray *tray, const char *argument)
+{
+    char program[GM_PATH_MAX];
+    struct gm_error err;
+    if (gm_programs_path(GM_TRAY_PROGRAM, program, &err) != GM_OK ||
+        gm_logon_program_start(program, argument, NULL, &err) != GM_OK)
+        gm_tray_notify(tray->icon, err.text);
 }
 
 /* Carries out the menu commands that neither start nor stop the worker. */
@@ -128,6 +129,8 @@ static void menu_command_run(struct tray *tray, enum gm_tray_command command)
                                                       : NULL;
     if (command == GM_TRAY_LOG)
         gm_tray_file_show(tray->log);
+    if (command == GM_TRAY_SETTINGS || command == GM_TRAY_UNINSTALL)
+        dialog_open(tray, command == GM_TRAY_UNINSTALL ? GM_SETUP_UNINSTALL_WORD : "");
     if (ask == NULL)
         return;
     json_t *view = worker_ask(tray, ask);
@@ -145,6 +148,8 @@ static enum gm_status tray_loop(struct tray *tray, struct gm_error *err)
         event.now_ms = gm_clock_monotonic_ns() / 1000000;
         event.worker_ended = tray->state.runs && !gm_child_runs(&tray->worker);
         event.exit_code = tray->worker.code;
+        if (event.worker_ended && !gm_service_end_read(tray->folder, tray->state.ended))
+            tray->state.ended[0] = '\0';
         if (command != GM_TRAY_QUIT_NOW && atomic_load(&tray->quit_asked))
             event.command = GM_TRAY_QUIT;
         switch (gm_tray_step(&tray->state, &event)) {
@@ -160,8 +165,8 @@ static enum gm_status tray_loop(struct tray *tray, struct gm_error *err)
             gm_child_kill(&tray->worker);
             break;
         case GM_TRAY_WARN:
-            gm_tray_notify(tray->icon, "The worker has stopped, and earns nothing. Its log, which "
-                                       "this icon's menu opens, says why.");
+            gm_tray_notify(tray->icon,
+                           "The worker has stopped, and earns nothing. This icon's menu says why.");
             break;
         case GM_TRAY_EXIT:
             return GM_OK;
@@ -193,26 +198,29 @@ static enum gm_status lock_take(const char *folder, struct gm_file **lock, struc
         if (status != GM_BUSY)
             return status;
     }
-    return gm_error_set(err, GM_BUSY,
-                        "Gradmill runs already. Its icon is beside the taskbar's clock, perhaps "
-                        "behind the arrow");
+    return GM_BUSY;
 }
 
-enum gm_status gm_service_tray_run(struct gm_error *err)
+enum gm_status gm_service_tray_run(const char *argument, struct gm_error *err)
 {
     char own_folder[GM_PATH_MAX];
     struct tray tray = {.icon = NULL};
     struct gm_control *control = NULL;
     struct gm_file *lock = NULL;
+    const bool uninstalls = strcmp(argument, GM_SETUP_UNINSTALL_WORD) == 0;
+    if (uninstalls || !gm_programs_run_installed())
+        return gm_setup_run(uninstalls, err);
     if (!gm_service_user_folder_find(tray.folder))
         return gm_error_set(err, GM_NOT_FOUND,
-                            "No service is installed, or its folder is missing. In a terminal, "
-                            "run: gradmill service install");
+                            "The folder with the service's key is missing. Bring it back, and open "
+                            "Gradmill in the Start menu");
     (void)snprintf(tray.log, sizeof tray.log, "%.4000s/" GM_TRAY_LOG_NAME, tray.folder);
     GM_TRY(gm_service_config_path(GM_TRAY_FOLDER, own_folder, err));
-    GM_TRY(lock_take(own_folder, &lock, err));
-    enum gm_status status =
-        gm_control_open(own_folder, false, request_answer, &tray, &control, err);
+    enum gm_status status = lock_take(own_folder, &lock, err);
+    if (status == GM_BUSY)
+        return gm_setup_run(false, err);
+    GM_TRY(status);
+    status = gm_control_open(own_folder, false, request_answer, &tray, &control, err);
     if (status == GM_OK) {
         tray.icon = gm_tray_open();
         status = tray.icon != NULL ? tray_loop(&tray, err)

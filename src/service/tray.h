@@ -14,8 +14,9 @@
 /* The tray program keeps the worker's output in this file of the worker's folder. */
 #define GM_TRAY_LOG_NAME "worker.log"
 
-/* Runs the tray program until the user quits or the worker finishes. Returns GM_BUSY if one is
-   already running for this user, and GM_NOT_FOUND if no service was installed. */
-enum gm_status gm_service_tray_run(struct gm_error *err) GM_MUST_USE;
+/* Runs the tray program until the user quits or the worker finishes. It shows the dialog of
+   service/setup.h instead if the service is running already, or if this is not the installed
+   program. `argument` is the program's first, or empty. */
+enum gm_status gm_service_tray_run(const char *argument, struct gm_error *err) GM_MUST_USE;
 
 #endif

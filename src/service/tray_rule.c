@@ -7,9 +7,11 @@
 #include "base/json/json_get.h"
 #include "base/plain_text.h"
 #include "base/text.h"
+#include "base/text_view.h"
 
-enum { GREEN = 0x2EA043, BLUE = 0x3B82F6, GREY = 0x8B949E, RED = 0xE5484D };
-enum { COMMANDS_MAX = 6 }; /* Menu items reserved for the commands below the status lines. */
+enum { GREEN = 0x2EA043, BLUE = 0x3B82F6, GREY = 0x8B949E, AMBER = 0xD29922, RED = 0xE5484D };
+enum { COMMANDS_MAX = 7 }; /* Menu items reserved for the commands below the status lines. */
+enum { ROW_BYTES = 80, TEXT_ROWS_MAX = 6 };
 
 /* ---- starting and stopping the worker ---- */
 
@@ -69,29 +71,55 @@ static void item_add(struct gm_tray_face *face, const char *text, enum gm_tray_c
     item->command = (int)command;
 }
 
+/* A menu does not wrap, so a long text takes several rows, of which all but the first are indented.
+   Their number is limited, so that a broker's texts leave room for the balance. */
+static void rows_add(struct gm_tray_face *face, const char *text)
+{
+    for (int row = 0; row < TEXT_ROWS_MAX && text[0] != '\0' &&
+                      face->item_count < GM_TRAY_ITEMS_MAX - COMMANDS_MAX;
+         row++) {
+        char line[GM_TRAY_TEXT_SIZE];
+        size_t length = strnlen(text, ROW_BYTES);
+        while (length > 1 && (text[length] & 0xC0) == 0x80)
+            length--;
+        size_t word_end = length;
+        while (word_end > 0 && text[word_end] != ' ' && text[word_end] != '\0')
+            word_end--;
+        length = word_end > 0 ? word_end : length;
+        const bool is_cut = row == TEXT_ROWS_MAX - 1 && text[length] != '\0';
+        (void)snprintf(line, sizeof line, "%s%.*s%s", row > 0 ? "    " : "", (int)length, text,
+                       is_cut ? "..." : "");
+        item_add(face, line, GM_TRAY_NONE);
+        text += length + strspn(text + length, " ");
+    }
+}
+
 /* Adds the menu's first line, and returns the colour that goes with it. */
 static uint32_t status_line_add(const struct gm_tray_state *state, const json_t *glance,
                                 struct gm_tray_face *face)
 {
     char text[2 * GM_TRAY_TEXT_SIZE] = "Gradmill: ";
-    const char *why = gm_json_text_get(glance, "why");
+    const char *why = gm_json_text_get(glance, "why"), *word = gm_json_text_get(glance, "state");
     const bool failed = !state->runs && state->exit_code != 0;
     if (state->quits)
         gm_text_append(text, sizeof text, "handing in its work before it quits");
     else if (failed)
         gm_text_append(text, sizeof text, "the worker ended with code %d, and %s", state->exit_code,
-                       state->given_up ? "its log says why" : "will start again");
+                       state->given_up ? "earns nothing" : "will start again");
     else if (glance == NULL)
         gm_text_append(text, sizeof text, "waiting for the worker to answer");
     else
-        gm_text_append(text, sizeof text, "%s%s%s", gm_json_text_get(glance, "state"),
-                       why[0] != '\0' ? ", " : "", why);
-    item_add(face, text, GM_TRAY_NONE);
-    if (failed || json_is_true(json_object_get(glance, "troubled")))
+        gm_text_append(text, sizeof text, "%s%s%s", word, why[0] != '\0' ? ", " : "", why);
+    rows_add(face, text);
+    rows_add(face, failed ? state->ended : "");
+    if (failed || strcmp(word, "unreachable") == 0 || strcmp(word, "outdated") == 0 ||
+        json_is_true(json_object_get(glance, "troubled")))
         return RED;
     if (glance == NULL || json_is_true(json_object_get(glance, "paused")))
         return GREY;
-    return strcmp(gm_json_text_get(glance, "state"), "working") == 0 ? GREEN : BLUE;
+    if (strcmp(word, "declining") == 0)
+        return AMBER;
+    return strcmp(word, "computing") == 0 || strcmp(word, "idle") == 0 ? GREEN : BLUE;
 }
 
 static void commands_add(const struct gm_tray_state *state, const json_t *glance,
@@ -106,7 +134,9 @@ static void commands_add(const struct gm_tray_state *state, const json_t *glance
         item_add(face, "Pause", GM_TRAY_PAUSE);
         item_add(face, "Pause for an hour", GM_TRAY_PAUSE_HOUR);
     }
+    item_add(face, "Settings...", GM_TRAY_SETTINGS);
     item_add(face, "Open the log", GM_TRAY_LOG);
+    item_add(face, "Uninstall...", GM_TRAY_UNINSTALL);
     if (state->quits)
         item_add(face, "Quit now, and lose the running task's pay", GM_TRAY_QUIT_NOW);
     else
@@ -119,11 +149,29 @@ void gm_tray_appearance_make(const struct gm_tray_state *state, const json_t *gl
     const json_t *lines = json_object_get(glance, "lines");
     *out = (struct gm_tray_face){.item_count = 0};
     out->color = status_line_add(state, glance, out);
-    for (size_t i = 0; out->item_count < GM_TRAY_ITEMS_MAX - COMMANDS_MAX &&
-                       json_is_string(json_array_get(lines, i));
-         i++)
-        item_add(out, json_string_value(json_array_get(lines, i)), GM_TRAY_NONE);
-    for (unsigned i = 0; i < out->item_count && i < 2; i++)
-        gm_text_append(out->tip, sizeof out->tip, "%s%s", i > 0 ? "\n" : "", out->items[i].text);
+    for (size_t i = 0; json_is_string(json_array_get(lines, i)); i++)
+        rows_add(out, json_string_value(json_array_get(lines, i)));
+    const char *balance = gm_json_text_get(glance, "balance");
+    gm_text_append(out->tip, sizeof out->tip, "%s%s%s", out->items[0].text,
+                   balance[0] != '\0' ? "\nbalance: " : "", balance);
     commands_add(state, glance, out);
+}
+
+bool gm_tray_news_take(struct gm_tray_state *state, const json_t *glance,
+                       char out[static GM_TRAY_TEXT_SIZE])
+{
+    static const char *const kinds[GM_TRAY_NOTICE_KINDS] = {"terms", "message", "upgrade"};
+    const json_t *notices = json_object_get(glance, "notices");
+    for (size_t i = 0; i < json_array_size(notices); i++) {
+        const json_t *notice = json_array_get(notices, i);
+        gm_plain_copy(out, GM_TRAY_TEXT_SIZE, gm_text_view(gm_json_text_get(notice, "text")));
+        for (int kind = 0; kind < GM_TRAY_NOTICE_KINDS; kind++) {
+            if (strcmp(gm_json_text_get(notice, "kind"), kinds[kind]) == 0 &&
+                strcmp(out, state->told[kind]) != 0) {
+                memcpy(state->told[kind], out, GM_TRAY_TEXT_SIZE);
+                return true;
+            }
+        }
+    }
+    return false;
 }

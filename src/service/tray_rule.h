@@ -1,5 +1,5 @@
 /* Decides when the Windows tray program starts and stops its worker, and what its icon shows. This
-   replaces systemd's restart rules, and adds that the worker never starts without the icon. Both
+   replaces systemd's restart rules, and adds that the worker never starts without the icon. All
    functions are pure. */
 #ifndef GM_SERVICE_TRAY_RULE_H
 #define GM_SERVICE_TRAY_RULE_H
@@ -7,8 +7,9 @@
 #include <jansson.h>
 
 #include "base/os/tray.h"
+#include "base/status.h"
 
-enum { GM_TRAY_RESTART_MS = 10000 };
+enum { GM_TRAY_RESTART_MS = 10000, GM_TRAY_NOTICE_KINDS = 3 };
 
 /* These are the commands in the tray icon's menu. */
 enum gm_tray_command {
@@ -17,7 +18,9 @@ enum gm_tray_command {
     GM_TRAY_PAUSE_HOUR,
     GM_TRAY_RESUME,
     GM_TRAY_RETRY, /* The worker is started again at once. */
+    GM_TRAY_SETTINGS,
     GM_TRAY_LOG,
+    GM_TRAY_UNINSTALL,
     GM_TRAY_QUIT,
     GM_TRAY_QUIT_NOW,
 };
@@ -30,6 +33,8 @@ struct gm_tray_state {
     uint64_t start_ms; /* The next worker does not start before this time. */
     bool quits;
     uint64_t kill_ms; /* While the tray program quits, the worker is killed at this time. */
+    char ended[GM_ERROR_TEXT_SIZE]; /* why the last worker has ended, if it could say so */
+    char told[GM_TRAY_NOTICE_KINDS][GM_TRAY_TEXT_SIZE]; /* the last notice of each kind */
 };
 
 struct gm_tray_event {
@@ -55,5 +60,8 @@ enum gm_tray_action gm_tray_step(struct gm_tray_state *state, const struct gm_tr
    "glance", or NULL if the worker has not answered. */
 void gm_tray_appearance_make(const struct gm_tray_state *state, const json_t *glance,
                              struct gm_tray_face *out);
+/* Finds a notice of the broker that the owner has not been told yet, and remembers it as told. */
+bool gm_tray_news_take(struct gm_tray_state *state, const json_t *glance,
+                       char out[static GM_TRAY_TEXT_SIZE]);
 
 #endif

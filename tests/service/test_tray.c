@@ -4,6 +4,7 @@
 
 #include "base/buf_print.h"
 #include "base/file.h"
+#include "base/text.h"
 #include "gm_folder.h"
 #include "gm_test.h"
 #include "service/command.h"
@@ -103,25 +104,34 @@ Test(tray, the_icon_shows_the_state_and_the_earnings_and_always_offers_to_quit)
 {
     tray_start();
     const struct gm_tray_face silent = tray_appearance_from_json(NULL);
-    const struct gm_tray_face works = tray_appearance_from_json(
-        "{\"state\": \"working\", \"lines\": [\"earned: 2 EUR in all\", \"held: 1 EUR\"]}");
+    const struct gm_tray_face works =
+        tray_appearance_from_json("{\"state\": \"computing\", \"balance\": \"1 EUR\", \"lines\": "
+                                  "[\"earned: 2 EUR in all\", \"held: 1 EUR\"]}");
     const struct gm_tray_face waits =
         tray_appearance_from_json("{\"state\": \"waiting\", \"why\": \"on battery\"}");
     const struct gm_tray_face paused =
         tray_appearance_from_json("{\"state\": \"waiting\", \"paused\": true}");
+    const struct gm_tray_face declines = tray_appearance_from_json("{\"state\": \"declining\"}");
+    const struct gm_tray_face lost = tray_appearance_from_json("{\"state\": \"unreachable\"}");
+    const struct gm_tray_face old = tray_appearance_from_json("{\"state\": \"outdated\"}");
     cr_assert_eq(worker_exit_step(7), GM_TRAY_WARN);
+    memcpy(state.ended, "this key is banned", sizeof "this key is banned");
     const struct gm_tray_face failed = tray_appearance_from_json(NULL);
-    cr_assert_str_eq(works.tip, "Gradmill: working\nearned: 2 EUR in all");
+    cr_assert_str_eq(works.tip, "Gradmill: computing\nbalance: 1 EUR");
     cr_assert_str_eq(works.items[2].text, "held: 1 EUR");
     cr_assert_str_eq(waits.tip, "Gradmill: waiting, on battery");
     cr_assert_not_null(strstr(failed.tip, "code 7"));
+    cr_assert_str_eq(failed.items[1].text, "this key is banned");
+    cr_assert(lost.color == failed.color && old.color == failed.color);
     cr_assert(menu_has_command(&works, GM_TRAY_PAUSE) && !menu_has_command(&works, GM_TRAY_RESUME));
     cr_assert(menu_has_command(&paused, GM_TRAY_RESUME) &&
               menu_has_command(&failed, GM_TRAY_RETRY));
-    const struct gm_tray_face *faces[] = {&works, &waits, &paused, &failed};
-    for (int i = 0; i < 4; i++) {
+    const struct gm_tray_face *faces[] = {&works, &waits, &paused, &failed, &declines};
+    for (int i = 0; i < 5; i++) {
         cr_assert(menu_has_command(faces[i], GM_TRAY_QUIT) &&
-                  menu_has_command(faces[i], GM_TRAY_LOG));
+                  menu_has_command(faces[i], GM_TRAY_LOG) &&
+                  menu_has_command(faces[i], GM_TRAY_SETTINGS) &&
+                  menu_has_command(faces[i], GM_TRAY_UNINSTALL));
         for (int j = 0; j < i; j++)
             cr_assert_neq(faces[i]->color, faces[j]->color);
     }
@@ -132,7 +142,7 @@ Test(tray, no_text_of_a_broker_crowds_out_or_forges_a_command)
 {
     struct gm_buf text;
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
-    gm_buf_print(&text, "{\"state\": \"working\", \"lines\": [\"\"");
+    gm_buf_print(&text, "{\"state\": \"idle\", \"lines\": [\"\"");
     for (int i = 0; i < 40; i++)
         gm_buf_print(&text, ", \"a\\nQuit\\t%0900d\"", i);
     gm_buf_print(&text, "]}");
@@ -142,6 +152,40 @@ Test(tray, no_text_of_a_broker_crowds_out_or_forges_a_command)
     cr_assert(menu_has_command(&face, GM_TRAY_QUIT) && menu_has_command(&face, GM_TRAY_PAUSE));
     for (unsigned i = 0; i < face.item_count; i++)
         cr_assert_null(strpbrk(face.items[i].text, "\n\t"));
+}
+
+Test(tray, a_long_notice_is_wrapped_whole_and_leaves_room_for_the_balance)
+{
+    char text[4096] = "{\"state\": \"idle\", \"lines\": [\"", joined[512] = "", notice[512] = "new";
+    for (int i = 0; i < 40; i++)
+        gm_text_append(notice, sizeof notice, " t\u00e9rms");
+    gm_text_append(text, sizeof text, "%s\", \"", notice);
+    for (int i = 0; i < 900; i++)
+        gm_text_append(text, sizeof text, "\u20ac");
+    gm_text_append(text, sizeof text, "\", \"balance: 1 EUR\"]}");
+    tray_start();
+    const struct gm_tray_face face = tray_appearance_from_json(text);
+    for (unsigned i = 1; i <= 4; i++)
+        gm_text_append(joined, sizeof joined, "%s", face.items[i].text + (i > 1 ? 3 : 0));
+    cr_assert_str_eq(joined, notice);
+    for (unsigned i = 5; i <= 10; i++)
+        cr_assert_null(strchr(face.items[i].text, '?'), "a character was cut in two");
+    cr_assert_str_eq(face.items[11].text, "balance: 1 EUR");
+}
+
+Test(tray, each_notice_is_announced_once)
+{
+    char news[GM_TRAY_TEXT_SIZE];
+    json_t *glance = json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "notices", "kind", "terms", "text",
+                               "a fee of 9%", "kind", "message", "text", "hello");
+    tray_start();
+    cr_assert(gm_tray_news_take(&state, glance, news) && strcmp(news, "a fee of 9%") == 0);
+    cr_assert(gm_tray_news_take(&state, glance, news) && strcmp(news, "hello") == 0);
+    cr_assert(!gm_tray_news_take(&state, NULL, news) && !gm_tray_news_take(&state, glance, news));
+    json_object_set_new(json_array_get(json_object_get(glance, "notices"), 1), "text",
+                        json_string("good\nbye"));
+    cr_assert(gm_tray_news_take(&state, glance, news) && strcmp(news, "good?bye") == 0);
+    json_decref(glance);
 }
 
 Test(tray, options_come_back_as_the_words_that_were_written)

@@ -4,45 +4,10 @@
 # Screenshots are left beside the zip.
 #
 #   service.sh ZIP LINUX-PROGRAM DESK
-. tests/e2e/market.sh
-. tests/limits/machine.sh
-. tests/windows/zip.sh
-machine_needs Xvfb xdotool
-market_open "$2"
-zip_open "$1" "$dir"
-desk=$3 shots=$(dirname "$1") screen=$PWD/tests/windows/screen.py
-green=2ea043 blue=3b82f6 grey=8b949e red=e5484d
-
-# The scheduled task and the user's folders live in the Wine prefix, so this test has its own.
-export GM_WINE_PREFIX="$dir/wine" OCL_ICD_VENDORS=/dev/null
-unset XDG_CONFIG_HOME XDG_STATE_HOME
-wine_end() { env -u TMPDIR WINEPREFIX="$GM_WINE_PREFIX" wineserver -k; return "$1"; }
-trap 'wine_end $?; market_close' EXIT
-machine_run xvfb Xvfb -displayfd 9 -screen 0 800x400x24 -fbdir "$dir" -noreset -nolisten tcp -extension GLX 9>"$dir/display"
-until_true test -s "$dir/display"
-DISPLAY=:$(cat "$dir/display")
-export DISPLAY
-
-icon_is() { place=$(python3 "$screen" "$dir/Xvfb_screen0" find "$1"); }
-icon_is_gone() { ! icon_is $green && ! icon_is $blue && ! icon_is $grey && ! icon_is $red; }
-# The menu is white, and lies below the icon.
-menu_is_open() { white=$(python3 "$screen" "$dir/Xvfb_screen0" find ffffff) && [ "${white#* }" -gt $((${place#* } + 25)) ]; }
-# Opens the tray icon's menu, and chooses the NUMBERth command from the bottom.
-menu_choose() { # NUMBER [SCREENSHOT]
-    # shellcheck disable=SC2086 # two coordinates
-    xdotool mousemove $place click 3
-    until_true menu_is_open
-    for _ in $(seq "$1"); do xdotool key --delay 200 Up; done
-    [ -z "${2:-}" ] || python3 "$screen" "$dir/Xvfb_screen0" save "$shots/$2"
-    xdotool key Return
-}
-top_says() { "$exe" top --json 2>/dev/null | grep -q -e "$1"; }
+. tests/windows/desktop.sh
+desktop_open "$@"
 # The tray's process outlives its icon by a moment.
 tray_has_ended() { ! "$exe" top 2>&1 | grep -q "service's icon"; }
-worker_pid() { pgrep -f -- "gradmill.exe.* worker .*$(basename "$dir")"; }
-worker_is_gone() { ! worker_pid >/dev/null; }
-worker_is_new() { [ -n "$(worker_pid)" ] && [ "$(worker_pid)" != "$pid" ]; }
-task() { cat "$GM_WINE_PREFIX"/drive_c/windows/system32/[Tt]asks/Gradmill\ worker\ S-1-5-* 2>/dev/null; }
 expect() { # CODE PATTERN ARGUMENT...
     wanted=$1 pattern=$2 code=0
     shift 2
@@ -65,9 +30,10 @@ expect 2 'only for Linux' service allow somebody
 mv "$unpacked/gradmill-tray.exe" "$dir"
 expect 4 'extract the whole zip' service install "$line"
 mv "$dir/gradmill-tray.exe" "$unpacked"
-install "$line" --idle 3s
+WINEDEBUG=-all,trace+taskschd install "$line" --idle 3s
+grep -q 'RegisterTask.*(A;;FA;;;S-1-5-21-' "$dir/said.log" || fail "the task's access list lacks the user"
 grep -qF -e "--label \"Zoë's \"\"PC\"\" & " "$dir/said.log" || fail "cmd.exe cannot read the options as they are shown"
-! grep -i 'systemd\|sway' "$dir/said.log" || fail "the installation speaks of Linux"
+! grep -v :taskschd: "$dir/said.log" | grep -i 'systemd\|sway' || fail "the installation speaks of Linux"
 # Wine keeps a scheduled task's settings but drops its triggers and actions, so test_service checks
 # those in the task's XML.
 task | grep -q '<StopIfGoingOnBatteries>false' || fail "the Task Scheduler lacks the task"
@@ -110,28 +76,28 @@ pid=$(worker_pid)
 until_true icon_is $red
 until_true worker_is_new
 until_true icon_is $green
-menu_choose 4
+menu_choose 6
 until_true top_says 'paused by its owner'
 until_true icon_is $grey
-menu_choose 3 tray-menu.png
+menu_choose 5 tray-menu.png
 until_true icon_is $green
-python3 "$screen" "$dir/Xvfb_screen0" save "$shots/tray-icon.png"
+screenshot tray-icon.png
 menu_choose 1
 until_true worker_is_gone
 until_true icon_is_gone
 until_true tray_has_ended
-expect 4 'open gradmill-tray.exe' top
+expect 4 'in the Start menu' top
 
 # ---- The next logon, a change of settings, and the removal ----
 
-machine_run logon "$wine" "$unpacked/gradmill-tray.exe"
+machine_run logon "$wine" "$lasting/gradmill-tray.exe"
 until_true icon_is $green
 kill -KILL "$(pid_of logon)"
 until_true worker_is_gone
-machine_run logon "$wine" "$unpacked/gradmill-tray.exe"
-until_true top_says working
+machine_run logon "$wine" "$lasting/gradmill-tray.exe"
+until_true icon_is $green
 key=$("$exe" top --json | text_field worker) pid=$(worker_pid)
-(cd "$dir" && install --no-idle --cache scratch) || exit 1
+(cd "$dir" && install --reset --no-idle --cache scratch) || exit 1
 grep -q -e "--cache Z:$dir/scratch" "$dir/said.log" || fail "the cache depends on the folder in which the task starts"
 grep -q 'no longer apply: --idle 3s' "$dir/said.log" || fail "the dropped option was not named"
 until_true worker_is_new

@@ -19,9 +19,14 @@ enum gm_status gm_logon_task_write(const char *name, const char *xml,
 /* Removes a scheduled task. It is not an error if the task does not exist. */
 enum gm_status gm_logon_task_remove(const char *name, struct gm_error *err) GM_MUST_USE;
 
-/* Starts a program without arguments in `folder`, as the Task Scheduler would. Unlike a child
-   process, it outlives this process and its console. */
-enum gm_status gm_logon_program_start(const char *program, const char *folder,
+/* These list the program in the user's Start menu and among the installed apps, and take it out
+   again. They ignore failures, since the service works without both. */
+void gm_logon_app_add(const char *program, const char *version, const char *uninstall_argument);
+void gm_logon_app_remove(void);
+
+/* Starts a program in `folder`, or with NULL in the current one. `argument` is one plain word, or
+   empty. Unlike a child process, the program outlives this process and its console. */
+enum gm_status gm_logon_program_start(const char *program, const char *argument, const char *folder,
                                       struct gm_error *err) GM_MUST_USE;
 /* Sets an environment variable for the children that this process starts from now on. */
 enum gm_status gm_logon_variable_set(const char *name, const char *value,

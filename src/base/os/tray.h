@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { GM_TRAY_TEXT_SIZE = 256, GM_TRAY_ITEMS_MAX = 16 };
+enum { GM_TRAY_TEXT_SIZE = 256, GM_TRAY_ITEMS_MAX = 40 };
 
 struct gm_tray_item {
     char text[GM_TRAY_TEXT_SIZE]; /* An empty text makes a separator. */

@@ -4,12 +4,12 @@
 #include "base/os/tray.h"
 #include "service/tray.h"
 
-int main(void)
+int main(int argc, char **argv)
 {
     struct gm_error err = {.status = GM_OK};
     enum gm_status status = gm_process_start(&err);
     if (status == GM_OK)
-        status = gm_service_tray_run(&err);
+        status = gm_service_tray_run(argc > 1 ? argv[1] : "", &err);
     if (status != GM_OK)
         gm_tray_alert(err.text);
     return gm_status_exit_code(status);

@@ -151,12 +151,13 @@ static DWORD process_create(const struct gm_child_setup *setup, HANDLE lent[stat
 }
 
 /* The child starts suspended and is added to its job object first, so that none of its descendants
-   escapes the job. */
+   escapes the job unless it asks to, as a service does that must outlive its installation. */
 static DWORD child_start(struct gm_child *child, const struct gm_child_setup *setup,
                          const HANDLE streams[static STREAMS], DWORD flags)
 {
     JOBOBJECT_EXTENDED_LIMIT_INFORMATION limits = {.BasicLimitInformation.LimitFlags =
-                                                       JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE};
+                                                       JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE |
+                                                       JOB_OBJECT_LIMIT_BREAKAWAY_OK};
     PROCESS_INFORMATION started = {0};
     HANDLE lent[STREAMS], job = CreateJobObjectW(NULL, NULL);
     if (job == NULL)

@@ -1,6 +1,7 @@
 #include "base/os/logon.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #define COBJMACROS
 #include <windows.h>
@@ -8,6 +9,7 @@
 #include <objbase.h>
 #include <oleauto.h>
 #include <sddl.h>
+#include <shlobj.h>
 #include <taskschd.h>
 
 #include "base/os/windows/native.h"
@@ -74,17 +76,25 @@ static HRESULT folder_open(ITaskFolder **out)
     return result;
 }
 
+/* The access list names the user. By default, a task that was registered from an administrator's
+   terminal could be changed or removed only from such a terminal. */
 static HRESULT task_register(ITaskFolder *folder, BSTR name, const char *xml)
 {
+    char user[GM_LOGON_USER_SIZE], list[GM_LOGON_USER_SIZE + 64];
+    if (gm_logon_user_read(user, NULL) != GM_OK)
+        return E_ACCESSDENIED;
+    (void)snprintf(list, sizeof list, "D:(A;;FA;;;SY)(A;;FA;;;BA)(A;;FA;;;%s)", user);
+    const VARIANT access = {.vt = VT_BSTR, .bstrVal = text_widen(list)};
     const VARIANT none = {.vt = VT_EMPTY};
     IRegisteredTask *task = NULL;
     BSTR definition = text_widen(xml);
     const HRESULT result =
         ITaskFolder_RegisterTask(folder, name, definition, TASK_CREATE_OR_UPDATE, none, none,
-                                 TASK_LOGON_INTERACTIVE_TOKEN, none, &task);
+                                 TASK_LOGON_INTERACTIVE_TOKEN, access, &task);
     if (task != NULL)
         (void)IRegisteredTask_Release(task);
     SysFreeString(definition);
+    SysFreeString(access.bstrVal);
     return result;
 }
 
@@ -121,27 +131,87 @@ enum gm_status gm_logon_task_remove(const char *name, struct gm_error *err)
                : hresult_report(err, "the Task Scheduler does not remove the task", result);
 }
 
+/* ---- the Start menu and the list of installed apps ---- */
+
+static const char APP_KEY[] = "Software\\Microsoft\\Windows\\CurrentVersion\\Uninstall\\Gradmill";
+
+static bool shortcut_path(wchar_t out[static MAX_PATH + 16])
+{
+    return SHGetFolderPathW(NULL, CSIDL_PROGRAMS | CSIDL_FLAG_CREATE, NULL, 0, out) == S_OK &&
+           lstrcatW(out, L"\\Gradmill.lnk") != NULL;
+}
+
+static void shortcut_write(const char *program)
+{
+    wchar_t path[MAX_PATH + 16];
+    IShellLinkW *link;
+    IPersistFile *file;
+    if (!shortcut_path(path) ||
+        FAILED(CoCreateInstance(&CLSID_ShellLink, NULL, CLSCTX_INPROC_SERVER, &IID_IShellLinkW,
+                                (void **)&link)))
+        return;
+    BSTR target = text_widen(program);
+    if (SUCCEEDED(IShellLinkW_SetPath(link, target)) &&
+        SUCCEEDED(IShellLinkW_QueryInterface(link, &IID_IPersistFile, (void **)&file))) {
+        (void)IPersistFile_Save(file, path, TRUE);
+        (void)IPersistFile_Release(file);
+    }
+    SysFreeString(target);
+    (void)IShellLinkW_Release(link);
+}
+
+void gm_logon_app_add(const char *program, const char *version, const char *uninstall_argument)
+{
+    char native[GM_PATH_MAX], command[2 * GM_PATH_MAX];
+    (void)snprintf(native, sizeof native, "%s", program);
+    for (char *at = native; (at = strchr(at, '/')) != NULL;)
+        *at = '\\';
+    (void)snprintf(command, sizeof command, "\"%s\" %s", native, uninstall_argument);
+    const char *const values[][2] = {
+        {"DisplayName", "Gradmill"}, {"DisplayVersion", version}, {"UninstallString", command}};
+    for (size_t i = 0; i < ARRAYSIZE(values); i++)
+        (void)RegSetKeyValueA(HKEY_CURRENT_USER, APP_KEY, values[i][0], REG_SZ, values[i][1],
+                              (DWORD)strlen(values[i][1]) + 1);
+    const HRESULT joined = CoInitializeEx(NULL, COINIT_APARTMENTTHREADED);
+    shortcut_write(native);
+    if (SUCCEEDED(joined))
+        CoUninitialize();
+}
+
+void gm_logon_app_remove(void)
+{
+    wchar_t path[MAX_PATH + 16];
+    (void)RegDeleteKeyA(HKEY_CURRENT_USER, APP_KEY);
+    if (shortcut_path(path))
+        (void)DeleteFileW(path);
+}
+
 /* ---- starting the program ---- */
 
 /* A terminal may keep its programs in a job object that is killed with it, so the program tries to
    break away from the job. Not every job allows that, hence the second attempt. */
-enum gm_status gm_logon_program_start(const char *program, const char *folder, struct gm_error *err)
+enum gm_status gm_logon_program_start(const char *program, const char *argument, const char *folder,
+                                      struct gm_error *err)
 {
+    char line[2 * GM_PATH_MAX];
+    (void)snprintf(line, sizeof line, "\"%s\" %s", program, argument);
     STARTUPINFOW startup = {.cb = sizeof startup};
     PROCESS_INFORMATION process;
-    BSTR wide_program = text_widen(program), wide_folder = text_widen(folder);
+    BSTR wide_program = text_widen(program), wide_line = text_widen(line);
+    BSTR wide_folder = folder != NULL ? text_widen(folder) : NULL;
     const DWORD flags = DETACHED_PROCESS | CREATE_NEW_PROCESS_GROUP;
     const bool started =
-        CreateProcessW(wide_program, NULL, NULL, NULL, FALSE, flags | CREATE_BREAKAWAY_FROM_JOB,
-                       NULL, wide_folder, &startup, &process) ||
-        CreateProcessW(wide_program, NULL, NULL, NULL, FALSE, flags, NULL, wide_folder, &startup,
-                       &process);
+        CreateProcessW(wide_program, wide_line, NULL, NULL, FALSE,
+                       flags | CREATE_BREAKAWAY_FROM_JOB, NULL, wide_folder, &startup, &process) ||
+        CreateProcessW(wide_program, wide_line, NULL, NULL, FALSE, flags, NULL, wide_folder,
+                       &startup, &process);
     const enum gm_status status = started ? GM_OK : last_error_report(err, program);
     if (started) {
         (void)CloseHandle(process.hThread);
         (void)CloseHandle(process.hProcess);
     }
     SysFreeString(wide_program);
+    SysFreeString(wide_line);
     SysFreeString(wide_folder);
     return status;
 }

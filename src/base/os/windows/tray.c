@@ -1,6 +1,5 @@
 #include "base/os/tray.h"
 
-#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -12,7 +11,7 @@
 #include "base/os/path.h"
 #include "base/os/windows/window.h"
 
-enum { MESSAGE_ICON = WM_APP, ICON_PIXELS = 32, SUBPIXELS = 4 };
+enum { MESSAGE_ICON = WM_APP };
 
 struct gm_tray {
     struct gm_window window;
@@ -34,43 +33,6 @@ static void text_widen(const char *text, wchar_t *out, size_t chars)
     if (MultiByteToWideChar(CP_UTF8, 0, text, -1, whole, ARRAYSIZE(whole)) == 0)
         whole[0] = L'\0';
     (void)lstrcpynW(out, whole, (int)chars);
-}
-
-/* ---- the icon ---- */
-
-/* Whether the point (x, y) is part of the icon: a mill wheel of radius 1, with a rim, a hub and
-   eight paddles. */
-static bool is_inside_wheel_icon(double x, double y)
-{
-    const double radius = sqrt(x * x + y * y);
-    const double off_spoke = fmin(fmin(fabs(x), fabs(y)), fabs(fabs(x) - fabs(y)) / sqrt(2));
-    return radius < 0.3 || (radius > 0.56 && radius < 0.78) || (radius < 1 && off_spoke < 0.11);
-}
-
-static HICON icon_draw(uint32_t color)
-{
-    enum { SAMPLES = ICON_PIXELS * SUBPIXELS };
-    uint32_t pixels[ICON_PIXELS][ICON_PIXELS];
-    const uint8_t mask[ICON_PIXELS * ICON_PIXELS / 8] = {0};
-    for (int y = 0; y < ICON_PIXELS; y++) {
-        for (int x = 0; x < ICON_PIXELS; x++) {
-            uint32_t covered = 0;
-            for (int i = 0; i < SUBPIXELS * SUBPIXELS; i++) {
-                const int column = x * SUBPIXELS + i % SUBPIXELS,
-                          row = y * SUBPIXELS + i / SUBPIXELS;
-                covered += is_inside_wheel_icon((2 * column + 1.0) / SAMPLES - 1,
-                                                (2 * row + 1.0) / SAMPLES - 1);
-            }
-            pixels[y][x] = covered * 255 / (SUBPIXELS * SUBPIXELS) << 24 | color;
-        }
-    }
-    ICONINFO info = {.fIcon = TRUE,
-                     .hbmMask = CreateBitmap(ICON_PIXELS, ICON_PIXELS, 1, 1, mask),
-                     .hbmColor = CreateBitmap(ICON_PIXELS, ICON_PIXELS, 1, 32, pixels)};
-    const HICON icon = CreateIconIndirect(&info);
-    (void)DeleteObject(info.hbmMask);
-    (void)DeleteObject(info.hbmColor);
-    return icon;
 }
 
 /* ---- the menu ---- */
@@ -175,7 +137,7 @@ bool gm_tray_show(struct gm_tray *tray, const struct gm_tray_face *face)
     tray->face = *face;
     ReleaseSRWLockExclusive(&tray->lock);
     if (recolors)
-        tray->icon.hIcon = icon_draw(face->color);
+        tray->icon.hIcon = gm_window_icon_draw(face->color);
     text_widen(face->tip, tray->icon.szTip, ARRAYSIZE(tray->icon.szTip));
     if (InterlockedExchange(&tray->is_lost, FALSE) || changes || !tray->is_added)
         tray->is_added =

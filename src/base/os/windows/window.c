@@ -1,8 +1,10 @@
 #include "base/os/windows/window.h"
 
+#include <math.h>
+
 static const wchar_t CLASS[] = L"Gradmill";
 
-enum { MESSAGE_END = WM_APP + 0x100 };
+enum { MESSAGE_END = WM_APP + 0x100, ICON_PIXELS = 32, SUBPIXELS = 4 };
 
 static LRESULT CALLBACK window_procedure(HWND hwnd, UINT message, WPARAM wparam, LPARAM lparam)
 {
@@ -66,4 +68,41 @@ void gm_window_close(struct gm_window *window)
         (void)CloseHandle(window->thread);
     }
     (void)CloseHandle(window->ready);
+}
+
+/* ---- the icon ---- */
+
+/* Whether the point (x, y) is part of the icon: a mill wheel of radius 1, with a rim, a hub and
+   eight paddles. */
+static bool is_inside_wheel_icon(double x, double y)
+{
+    const double radius = sqrt(x * x + y * y);
+    const double off_spoke = fmin(fmin(fabs(x), fabs(y)), fabs(fabs(x) - fabs(y)) / sqrt(2));
+    return radius < 0.3 || (radius > 0.56 && radius < 0.78) || (radius < 1 && off_spoke < 0.11);
+}
+
+HICON gm_window_icon_draw(uint32_t color)
+{
+    enum { SAMPLES = ICON_PIXELS * SUBPIXELS };
+    uint32_t pixels[ICON_PIXELS][ICON_PIXELS];
+    const uint8_t mask[ICON_PIXELS * ICON_PIXELS / 8] = {0};
+    for (int y = 0; y < ICON_PIXELS; y++) {
+        for (int x = 0; x < ICON_PIXELS; x++) {
+            uint32_t covered = 0;
+            for (int i = 0; i < SUBPIXELS * SUBPIXELS; i++) {
+                const int column = x * SUBPIXELS + i % SUBPIXELS,
+                          row = y * SUBPIXELS + i / SUBPIXELS;
+                covered += is_inside_wheel_icon((2 * column + 1.0) / SAMPLES - 1,
+                                                (2 * row + 1.0) / SAMPLES - 1);
+            }
+            pixels[y][x] = covered * 255 / (SUBPIXELS * SUBPIXELS) << 24 | color;
+        }
+    }
+    ICONINFO info = {.fIcon = TRUE,
+                     .hbmMask = CreateBitmap(ICON_PIXELS, ICON_PIXELS, 1, 1, mask),
+                     .hbmColor = CreateBitmap(ICON_PIXELS, ICON_PIXELS, 1, 32, pixels)};
+    const HICON icon = CreateIconIndirect(&info);
+    (void)DeleteObject(info.hbmMask);
+    (void)DeleteObject(info.hbmColor);
+    return icon;
 }

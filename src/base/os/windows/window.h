@@ -4,6 +4,7 @@
 #define GM_BASE_OS_WINDOWS_WINDOW_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include <windows.h>
 
@@ -21,5 +22,8 @@ struct gm_window {
 /* The struct must not move until it is closed. After a failure there is nothing to close. */
 bool gm_window_open(struct gm_window *window);
 void gm_window_close(struct gm_window *window);
+
+/* Draws Gradmill's icon in a colour that is written as 0xRRGGBB. */
+HICON gm_window_icon_draw(uint32_t color);
 
 #endif

@@ -1,0 +1,33 @@
+/* On Windows the service runs from a copy of the programs in %LOCALAPPDATA%\Programs\Gradmill,
+   since people unpack the zip into a folder that they later tidy up. Only Windows has these
+   functions. */
+#ifndef GM_SERVICE_PROGRAMS_H
+#define GM_SERVICE_PROGRAMS_H
+
+#include "base/names.h"
+#include "base/os/child.h"
+#include "base/os/path.h"
+
+#define GM_TRAY_PROGRAM "gradmill-tray.exe"
+
+/* Checks that both programs are in the running one's folder. */
+enum gm_status gm_programs_check(struct gm_error *err) GM_MUST_USE;
+/* Starts the gradmill.exe of that folder. Its output goes to `log`, or with NULL to a pipe. */
+enum gm_status gm_programs_spawn(struct gm_child *child, const struct gm_names *arguments,
+                                 const char *log, struct gm_error *err) GM_MUST_USE;
+
+/* Finds the path that a file has in the lasting folder. */
+enum gm_status gm_programs_path(const char *name, char out[static GM_PATH_MAX],
+                                struct gm_error *err) GM_MUST_USE;
+bool gm_programs_are_installed(void);
+/* Whether the running program is the one in the lasting folder. */
+bool gm_programs_run_installed(void);
+/* Makes a buffer with BUILD.txt of the lasting folder or the running program's, or an empty one. */
+void gm_programs_build_read(bool installed, struct gm_buf *out);
+
+/* Copies the programs to the lasting folder, unless they run from there. */
+enum gm_status gm_programs_install(struct gm_error *err) GM_MUST_USE;
+/* Removes them from it, even while they run. */
+void gm_programs_remove(void);
+
+#endif
