@@ -15,6 +15,7 @@
 #include "model/local_weights.h"
 #include "provider/calls.h"
 #include "provider/state.h"
+#include "service/find.h"
 
 enum { TELL_FIRST_S = 60, TELL_MOST_S = 3600, ALIVE_MS = 1000, AWAIT_MS = 100 };
 /* The test of pinned host memory tries only this much. Drivers that limit pinning fail well below
@@ -170,8 +171,7 @@ static enum gm_status devices_open(struct run *run, struct gm_error *err)
     GM_TRY(gm_devices_open_for_worker(&run->worker->args, gm_call_device_notes(run->call),
                                       &run->devices, err));
     GM_TRY(slots_check(run, run->devices.count, err));
-    gm_gpu_idle_tell(&run->worker->args, gm_call_device_notices(run->call),
-                     (struct gm_gpu_idle){.why = "no GPU is lent unasked", .lends = true});
+    gm_gpu_unlent_tell(&run->worker->args, gm_call_device_notices(run->call), &run->devices);
     missing_gpu_warn(run);
     GM_TRY(gm_devices_drop_failed(&run->devices, gm_call_device_notices(run->call), err));
     for (uint32_t i = 0; i < run->devices.count; i++)
@@ -387,6 +387,7 @@ static void *work_main(void *arg)
     gm_lending_end(&worker->lending);
     if (run->runner != NULL)
         accepted_work_log(run, &worker->owner.tally.work);
+    gm_service_end_note(worker->owner.folder, exit_reason(run));
     gm_runner_farewell(&worker->config, exit_reason(run));
     gm_runner_free(run->runner);
     gm_presence_free(run->presence);
