@@ -57,10 +57,13 @@ static enum gm_status command_start(struct dialog *dialog, enum gm_setup_button 
     return GM_OK;
 }
 
-static void command_end(struct dialog *dialog, enum gm_setup_phase phase)
+static void command_end(struct dialog *dialog)
 {
-    gm_child_pipes_close(&dialog->command);
+    const enum gm_setup_phase phase = dialog->command.code == 0    ? GM_SETUP_DONE
+                                      : dialog->setup.is_cancelled ? GM_SETUP_READY
+                                                                   : GM_SETUP_FAILED;
     dialog->setup.phase = phase;
+    dialog->setup.is_cancelled = false;
     machine_read(&dialog->setup);
     if (phase == GM_SETUP_DONE && dialog->setup.job == GM_SETUP_INSTALL)
         gm_form_values_write(dialog->form, &dialog->setup.saved);
@@ -77,7 +80,7 @@ static void command_follow(struct dialog *dialog)
         gm_form_output_show(dialog->form, text);
     }
     if (dialog->command.output == 0 && !gm_child_runs(&dialog->command))
-        command_end(dialog, dialog->command.code == 0 ? GM_SETUP_DONE : GM_SETUP_FAILED);
+        command_end(dialog);
 }
 
 /* ---- the dialog ---- */
@@ -90,9 +93,9 @@ static bool button_press(struct dialog *dialog, enum gm_setup_button button)
     if (button == GM_SETUP_CLOSE) {
         if (dialog->setup.phase != GM_SETUP_RUNS)
             return false;
-        gm_child_kill(&dialog->command);
-        (void)gm_child_wait(&dialog->command);
-        command_end(dialog, GM_SETUP_READY);
+        /* An installation is not killed, since it must first restart a service that it stopped. */
+        gm_child_stop(&dialog->command);
+        dialog->setup.is_cancelled = true;
     } else if ((button != GM_SETUP_UNINSTALL ||
                 gm_form_confirm(dialog->form, "Uninstall Gradmill? Your key stays, and so does "
                                               "the pay that it has earned.")) &&

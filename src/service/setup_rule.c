@@ -173,6 +173,8 @@ static const char *status_choose(const struct gm_setup *setup)
                              "Gradmill was not uninstalled. The last lines below say why."}};
     if (setup->mistake.status != GM_OK)
         return setup->mistake.text;
+    if (setup->is_cancelled)
+        return "Cancelling...";
     return setup->phase == GM_SETUP_READY ? ready[setup->installed]
                                           : jobs[setup->phase][setup->job];
 }
@@ -185,8 +187,7 @@ void gm_setup_view_make(const struct gm_setup *setup, uint64_t now_ms, struct gm
                                         [GM_SETUP_OTHER] = "&Replace"};
     const bool runs = setup->phase == GM_SETUP_RUNS, can_act = !runs && setup->has_programs;
     const bool is_installed = setup->installed != GM_SETUP_NONE;
-    /* A command that has stopped the service must go on until it has started it again. */
-    const bool can_close = !runs || !is_installed || setup->job == GM_SETUP_PAY;
+    const bool can_close = !runs || (setup->job != GM_SETUP_UNINSTALL && !setup->is_cancelled);
     const uint64_t tested_ms = now_ms - setup->test_start_ms;
     *out = (struct gm_form_view){
         .percent = runs ? GM_FORM_UNKNOWN_PROGRESS : GM_FORM_NO_PROGRESS,
@@ -195,7 +196,7 @@ void gm_setup_view_make(const struct gm_setup *setup, uint64_t now_ms, struct gm
                     [GM_SETUP_PAY] = {"Show the &pay", can_act},
                     [GM_SETUP_UNINSTALL] = {"&Uninstall", can_act && is_installed},
                     [GM_SETUP_CLOSE] = {runs ? "Cancel" : "Close", can_close}}};
-    if (runs && tested_ms < setup->test_ms) {
+    if (runs && !setup->is_cancelled && tested_ms < setup->test_ms) {
         char left[GM_TEXT_SIZE_CHARS];
         out->percent = (int)(100 * tested_ms / setup->test_ms);
         gm_text_append(out->status, sizeof out->status,

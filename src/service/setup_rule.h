@@ -30,6 +30,7 @@ struct gm_setup {
     struct gm_form_values saved; /* the service's present settings */
     enum gm_setup_phase phase;
     enum gm_setup_button job;        /* This button has started the last command. */
+    bool is_cancelled;               /* The running command was asked to stop. */
     struct gm_error mistake;         /* what is wrong with the fields, if anything */
     uint64_t test_start_ms, test_ms; /* Both are 0 until the test under load has begun. */
 };

@@ -11,6 +11,7 @@
 #include "base/os/logon.h"
 #include "limits/server/control.h"
 #include "service/command.h"
+#include "service/find.h"
 #include "service/place.h"
 #include "service/programs.h"
 #include "service/setup.h"

@@ -72,7 +72,7 @@ static void item_add(struct gm_tray_face *face, const char *text, enum gm_tray_c
 }
 
 /* A menu does not wrap, so a long text takes several rows, of which all but the first are indented.
-   Their number is limited, so that a broker's texts leave room for the balance. */
+   Their number is limited, so that one text leaves room for the next. */
 static void rows_add(struct gm_tray_face *face, const char *text)
 {
     for (int row = 0; row < TEXT_ROWS_MAX && text[0] != '\0' &&
@@ -147,13 +147,17 @@ void gm_tray_appearance_make(const struct gm_tray_state *state, const json_t *gl
                              struct gm_tray_face *out)
 {
     const json_t *lines = json_object_get(glance, "lines");
+    const json_t *notices = json_object_get(glance, "notices");
     *out = (struct gm_tray_face){.item_count = 0};
     out->color = status_line_add(state, glance, out);
     for (size_t i = 0; json_is_string(json_array_get(lines, i)); i++)
         rows_add(out, json_string_value(json_array_get(lines, i)));
-    const char *balance = gm_json_text_get(glance, "balance");
-    gm_text_append(out->tip, sizeof out->tip, "%s%s%s", out->items[0].text,
-                   balance[0] != '\0' ? "\nbalance: " : "", balance);
+    for (unsigned i = 0; i < out->item_count && i < 2; i++)
+        gm_text_append(out->tip, sizeof out->tip, "%s%s", i > 0 ? "\n" : "", out->items[i].text);
+    if (json_array_size(notices) > 0 && out->item_count < GM_TRAY_ITEMS_MAX - COMMANDS_MAX)
+        item_add(out, "", GM_TRAY_NONE);
+    for (size_t i = 0; i < json_array_size(notices); i++)
+        rows_add(out, gm_json_text_get(json_array_get(notices, i), "text"));
     commands_add(state, glance, out);
 }
 

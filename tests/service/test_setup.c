@@ -91,17 +91,18 @@ Test(setup, the_bar_follows_the_test_under_load)
     cr_assert_eq(view.percent, GM_FORM_UNKNOWN_PROGRESS);
 }
 
-Test(setup, one_command_runs_at_a_time_and_none_leaves_a_service_stopped)
+Test(setup, one_command_runs_at_a_time_and_the_dialog_stays_until_it_has_ended)
 {
-    struct gm_setup setup = installed;
+    struct gm_setup setup = fresh;
     struct gm_form_view view;
     setup.phase = GM_SETUP_RUNS;
     gm_setup_view_make(&setup, 0, &view);
+    cr_assert(view.buttons[GM_SETUP_CLOSE].is_enabled && !view.is_editable);
+    setup.is_cancelled = true;
+    gm_setup_view_make(&setup, 0, &view);
     for (int i = 0; i < GM_FORM_BUTTONS; i++)
         cr_assert(!view.buttons[i].is_enabled);
-    setup.installed = GM_SETUP_NONE;
-    gm_setup_view_make(&setup, 0, &view);
-    cr_assert(view.buttons[GM_SETUP_CLOSE].is_enabled && !view.is_editable);
+    setup.is_cancelled = false;
     setup.phase = GM_SETUP_FAILED;
     gm_setup_view_make(&setup, 0, &view);
     cr_assert(view.buttons[GM_SETUP_INSTALL].is_enabled && view.is_editable &&

@@ -105,7 +105,7 @@ Test(tray, the_icon_shows_the_state_and_the_earnings_and_always_offers_to_quit)
     tray_start();
     const struct gm_tray_face silent = tray_appearance_from_json(NULL);
     const struct gm_tray_face works =
-        tray_appearance_from_json("{\"state\": \"computing\", \"balance\": \"1 EUR\", \"lines\": "
+        tray_appearance_from_json("{\"state\": \"computing\", \"lines\": "
                                   "[\"earned: 2 EUR in all\", \"held: 1 EUR\"]}");
     const struct gm_tray_face waits =
         tray_appearance_from_json("{\"state\": \"waiting\", \"why\": \"on battery\"}");
@@ -117,7 +117,7 @@ Test(tray, the_icon_shows_the_state_and_the_earnings_and_always_offers_to_quit)
     cr_assert_eq(worker_exit_step(7), GM_TRAY_WARN);
     memcpy(state.ended, "this key is banned", sizeof "this key is banned");
     const struct gm_tray_face failed = tray_appearance_from_json(NULL);
-    cr_assert_str_eq(works.tip, "Gradmill: computing\nbalance: 1 EUR");
+    cr_assert_str_eq(works.tip, "Gradmill: computing\nearned: 2 EUR in all");
     cr_assert_str_eq(works.items[2].text, "held: 1 EUR");
     cr_assert_str_eq(waits.tip, "Gradmill: waiting, on battery");
     cr_assert_not_null(strstr(failed.tip, "code 7"));
@@ -154,23 +154,25 @@ Test(tray, no_text_of_a_broker_crowds_out_or_forges_a_command)
         cr_assert_null(strpbrk(face.items[i].text, "\n\t"));
 }
 
-Test(tray, a_long_notice_is_wrapped_whole_and_leaves_room_for_the_balance)
+Test(tray, a_long_notice_is_wrapped_whole_and_leaves_room_for_the_next)
 {
-    char text[4096] = "{\"state\": \"idle\", \"lines\": [\"", joined[512] = "", notice[512] = "new";
+    char terms[512] = "new", flood[4096] = "", joined[512] = "";
+    struct gm_tray_face face;
     for (int i = 0; i < 40; i++)
-        gm_text_append(notice, sizeof notice, " t\u00e9rms");
-    gm_text_append(text, sizeof text, "%s\", \"", notice);
+        gm_text_append(terms, sizeof terms, " t\u00e9rms");
     for (int i = 0; i < 900; i++)
-        gm_text_append(text, sizeof text, "\u20ac");
-    gm_text_append(text, sizeof text, "\", \"balance: 1 EUR\"]}");
+        gm_text_append(flood, sizeof flood, "\u20ac");
+    json_t *glance = json_pack("{s:[{s:s}, {s:s}, {s:s}]}", "notices", "text", terms, "text", flood,
+                               "text", "last");
     tray_start();
-    const struct gm_tray_face face = tray_appearance_from_json(text);
-    for (unsigned i = 1; i <= 4; i++)
-        gm_text_append(joined, sizeof joined, "%s", face.items[i].text + (i > 1 ? 3 : 0));
-    cr_assert_str_eq(joined, notice);
-    for (unsigned i = 5; i <= 10; i++)
+    gm_tray_appearance_make(&state, glance, &face);
+    json_decref(glance);
+    for (unsigned i = 2; i <= 5; i++)
+        gm_text_append(joined, sizeof joined, "%s", face.items[i].text + (i > 2 ? 3 : 0));
+    cr_assert_str_eq(joined, terms);
+    for (unsigned i = 6; i <= 11; i++)
         cr_assert_null(strchr(face.items[i].text, '?'), "a character was cut in two");
-    cr_assert_str_eq(face.items[11].text, "balance: 1 EUR");
+    cr_assert_str_eq(face.items[12].text, "last");
 }
 
 Test(tray, each_notice_is_announced_once)

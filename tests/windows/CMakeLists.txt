@@ -41,7 +41,7 @@ zip_story(opencl gpus.sh opencl LABELS all opencl)
 zip_story(https https.sh LABELS all)
 
 gm_program(NAME desk SOURCES desk.c)
-zip_story(service service.sh $<TARGET_FILE:desk> LABELS all)
+zip_story(service service.sh $<TARGET_FILE:desk> $<TARGET_FILE:fake_laptop> LABELS all)
 zip_story(dialog dialog.sh $<TARGET_FILE:desk> $<TARGET_FILE:fake_laptop> LABELS all)
 zip_story(paths paths.sh LABELS all)
 zip_story(shells shells.sh LABELS all)

@@ -84,7 +84,7 @@ cp "$key" "$dir/first.key"
 
 mv "$unpacked" "$dir/newer"
 sed -i "s|$unpacked|$dir/newer|" "$exe"
-until_true status_has '"balance":"[^"]'
+until_true status_has '"balance: '
 for wanted in '"schedule":"Mon-Sun"' '"power-price":"0.30"' '"kind":"message"'; do until_true status_has "$wanted"; done
 until_true icon_is $blue
 menu_choose 4 tray-balance.png

@@ -3,9 +3,11 @@
 # icon, and removes the service. The icon is found by its colour and clicked, on a real X server.
 # Screenshots are left beside the zip.
 #
-#   service.sh ZIP LINUX-PROGRAM DESK
+#   service.sh ZIP LINUX-PROGRAM DESK FAKE-LAPTOP
 . tests/windows/desktop.sh
+. tests/service/laptop.sh
 desktop_open "$@"
+laptop_gpus "$4" "$unpacked"
 # The tray's process outlives its icon by a moment.
 tray_has_ended() { ! "$exe" top 2>&1 | grep -q "service's icon"; }
 expect() { # CODE PATTERN ARGUMENT...
@@ -99,7 +101,7 @@ until_true icon_is $green
 key=$("$exe" top --json | text_field worker) pid=$(worker_pid)
 (cd "$dir" && install --reset --no-idle --cache scratch) || exit 1
 grep -q -e "--cache Z:$dir/scratch" "$dir/said.log" || fail "the cache depends on the folder in which the task starts"
-grep -q 'no longer apply: --idle 3s' "$dir/said.log" || fail "the dropped option was not named"
+! grep -q 'Its options:.* --idle' "$dir/said.log" || fail "an option has outlived --reset"
 until_true worker_is_new
 until_true top_says "\"worker\":\"$key\""
 expect 0 'no longer runs' service uninstall
