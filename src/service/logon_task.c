@@ -97,8 +97,11 @@ static enum gm_status task_install(const struct gm_service *service, struct gm_e
     const enum gm_status status = gm_logon_task_write(name, gm_service_buf_string(&xml), err);
     gm_buf_fini(&xml);
     GM_TRY(status);
-    GM_TRY(gm_programs_install(err));
-    gm_logon_app_add(program, GM_VERSION, GM_SETUP_UNINSTALL_WORD);
+    /* A change of settings from an old zip's folder must not undo an upgrade. */
+    if (!service->only_changes || gm_programs_compare() == GM_SETUP_OLDER) {
+        GM_TRY(gm_programs_install(err));
+        gm_logon_app_add(program, GM_VERSION, GM_SETUP_UNINSTALL_WORD);
+    }
     GM_TRY(tray_start_in(working_folder, err));
     gm_device_message_log(
         service->notes,

@@ -76,12 +76,23 @@ bool gm_programs_run_installed(void)
            gm_path_is_same(own, installed);
 }
 
-void gm_programs_build_read(bool installed, struct gm_buf *out)
+static const char *build_read(bool installed, struct gm_buf *out)
 {
     char path[GM_PATH_MAX];
     gm_buf_init(out, GM_SERVICE_FILE_BYTES);
     if ((installed ? gm_programs_path : gm_service_sibling_path)("BUILD.txt", path, NULL) == GM_OK)
         (void)!gm_file_read(path, out, NULL);
+    return gm_service_buf_string(out);
+}
+
+enum gm_setup_installed gm_programs_compare(void)
+{
+    struct gm_buf own, installed;
+    const enum gm_setup_installed found =
+        gm_setup_builds_compare(build_read(false, &own), build_read(true, &installed));
+    gm_buf_fini(&own);
+    gm_buf_fini(&installed);
+    return gm_programs_are_installed() ? found : GM_SETUP_OLDER;
 }
 
 static enum gm_status file_copy(const char *from, const char *to, struct gm_error *err)

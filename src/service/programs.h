@@ -7,6 +7,7 @@
 #include "base/names.h"
 #include "base/os/child.h"
 #include "base/os/path.h"
+#include "service/setup_rule.h"
 
 #define GM_TRAY_PROGRAM "gradmill-tray.exe"
 
@@ -22,8 +23,8 @@ enum gm_status gm_programs_path(const char *name, char out[static GM_PATH_MAX],
 bool gm_programs_are_installed(void);
 /* Whether the running program is the one in the lasting folder. */
 bool gm_programs_run_installed(void);
-/* Makes a buffer with BUILD.txt of the lasting folder or the running program's, or an empty one. */
-void gm_programs_build_read(bool installed, struct gm_buf *out);
+/* Compares the lasting folder's release with this one. A missing release counts as older. */
+enum gm_setup_installed gm_programs_compare(void);
 
 /* Copies the programs to the lasting folder, unless they run from there. */
 enum gm_status gm_programs_install(struct gm_error *err) GM_MUST_USE;

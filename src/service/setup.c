@@ -20,17 +20,11 @@ struct dialog {
 
 static void machine_read(struct gm_setup *setup)
 {
-    struct gm_buf own, installed;
     json_t *status = gm_service_status_json();
-    const bool exists = json_is_true(json_object_get(status, "installed"));
-    gm_programs_build_read(false, &own);
-    gm_programs_build_read(true, &installed);
-    setup->installed = gm_setup_builds_compare(gm_service_buf_string(&own),
-                                               exists ? gm_service_buf_string(&installed) : NULL);
+    setup->installed =
+        json_is_true(json_object_get(status, "installed")) ? gm_programs_compare() : GM_SETUP_NONE;
     setup->has_programs = gm_programs_check(NULL) == GM_OK;
     gm_setup_values_read(status, &setup->saved);
-    gm_buf_fini(&own);
-    gm_buf_fini(&installed);
     json_decref(status);
 }
 
@@ -51,6 +45,7 @@ static enum gm_status command_start(struct dialog *dialog, enum gm_setup_button 
     dialog->setup.phase = GM_SETUP_RUNS;
     dialog->setup.job = button;
     dialog->setup.test_ms = dialog->setup.test_start_ms = 0;
+    dialog->setup.pay[0] = '\0';
     gm_buf_fini(&dialog->output);
     gm_buf_init(&dialog->output, OUTPUT_BYTES_MAX);
     gm_form_output_show(dialog->form, "");

@@ -6,6 +6,7 @@
 
 #include "base/json/json_get.h"
 #include "base/text.h"
+#include "base/text_view.h"
 #include "call/version.h"
 #include "limits/hours.h"
 
@@ -36,8 +37,6 @@ static uint64_t version_read(const char *build)
 
 enum gm_setup_installed gm_setup_builds_compare(const char *own, const char *installed)
 {
-    if (installed == NULL)
-        return GM_SETUP_NONE;
     if (strcmp(own, installed) == 0)
         return GM_SETUP_SAME;
     return version_read(installed) < version_read(own) ? GM_SETUP_OLDER : GM_SETUP_OTHER;
@@ -135,11 +134,30 @@ enum gm_status gm_setup_words_add(const struct gm_setup *setup, enum gm_setup_bu
 
 /* ---- the view ---- */
 
+/* Picks the lines with the pay. Those of several devices give way to their sum, which follows. */
+static void pay_read(const char *output, char out[static GM_FORM_TEXT_SIZE])
+{
+    out[0] = '\0';
+    for (const char *end; (end = strchr(output, '\n')) != NULL; output = end + 1) {
+        char line[256];
+        const char *start = output + strspn(output, " ");
+        (void)snprintf(line, sizeof line, "%.*s", (int)(end - start), start);
+        if (gm_text_starts_with(line, "together, "))
+            out[0] = '\0';
+        if (strstr(line, " per day") != NULL)
+            gm_text_append(out, GM_FORM_TEXT_SIZE, "%s%s\n", out[0] == '\0' ? "At full load, " : "",
+                           line);
+        else if (gm_text_starts_with(line, "This broker does not pay"))
+            gm_text_append(out, GM_FORM_TEXT_SIZE, "%s\n", line);
+    }
+}
+
 void gm_setup_output_read(struct gm_setup *setup, const char *output, uint64_t now_ms)
 {
     static const char announcement[] = "under full load for ";
     char time[GM_TEXT_SIZE_CHARS];
     const char *at = strstr(output, announcement);
+    pay_read(output, setup->pay);
     if (setup->test_ms != 0 || at == NULL || strchr(at, '\n') == NULL)
         return;
     at += strlen(announcement);
@@ -196,6 +214,7 @@ void gm_setup_view_make(const struct gm_setup *setup, uint64_t now_ms, struct gm
                     [GM_SETUP_PAY] = {"Show the &pay", can_act},
                     [GM_SETUP_UNINSTALL] = {"&Uninstall", can_act && is_installed},
                     [GM_SETUP_CLOSE] = {runs ? "Cancel" : "Close", can_close}}};
+    memcpy(out->summary, setup->pay, sizeof out->summary);
     if (runs && !setup->is_cancelled && tested_ms < setup->test_ms) {
         char left[GM_TEXT_SIZE_CHARS];
         out->percent = (int)(100 * tested_ms / setup->test_ms);

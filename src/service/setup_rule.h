@@ -32,13 +32,13 @@ struct gm_setup {
     enum gm_setup_button job;        /* This button has started the last command. */
     bool is_cancelled;               /* The running command was asked to stop. */
     struct gm_error mistake;         /* what is wrong with the fields, if anything */
+    char pay[GM_FORM_TEXT_SIZE];     /* what the last command has said of the pay */
     uint64_t test_start_ms, test_ms; /* Both are 0 until the test under load has begun. */
 };
 
 extern const char *const gm_setup_labels[GM_FORM_FIELDS];
 
-/* Compares two texts of BUILD.txt. `installed` is NULL without a service, and a text that names no
-   version counts as the oldest. */
+/* Compares two texts of BUILD.txt. One that names no version counts as the oldest. */
 enum gm_setup_installed gm_setup_builds_compare(const char *own, const char *installed);
 /* Finds the fields' values in the object of `gradmill service status`. */
 void gm_setup_values_read(const json_t *status, struct gm_form_values *out);
@@ -48,7 +48,8 @@ void gm_setup_values_read(const json_t *status, struct gm_form_values *out);
 enum gm_status gm_setup_words_add(const struct gm_setup *setup, enum gm_setup_button button,
                                   const struct gm_form_values *typed, struct gm_names *words,
                                   struct gm_error *err) GM_MUST_USE;
-/* Looks for the start of the test under load in all that the command has printed so far. */
+/* Looks for the pay, and for the start of the test under load, in all that the command has printed
+ * so far. */
 void gm_setup_output_read(struct gm_setup *setup, const char *output, uint64_t now_ms);
 void gm_setup_view_make(const struct gm_setup *setup, uint64_t now_ms, struct gm_form_view *out);
 

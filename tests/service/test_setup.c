@@ -63,7 +63,6 @@ Test(setup, a_mistake_is_named_by_its_field)
 Test(setup, only_a_higher_version_counts_as_an_upgrade)
 {
     const char *own = "gradmill-0.10.2-windows-x86_64\ncommit: a";
-    cr_assert_eq(gm_setup_builds_compare(own, NULL), GM_SETUP_NONE);
     cr_assert_eq(gm_setup_builds_compare(own, own), GM_SETUP_SAME);
     cr_assert_eq(gm_setup_builds_compare(own, "gradmill-0.9.11-windows"), GM_SETUP_OLDER);
     cr_assert_eq(gm_setup_builds_compare(own, "gradmill-0.10.1-windows"), GM_SETUP_OLDER);
@@ -89,6 +88,20 @@ Test(setup, the_bar_follows_the_test_under_load)
     cr_assert_not_null(strstr(view.status, "30 s"));
     gm_setup_view_make(&setup, 122000, &view);
     cr_assert_eq(view.percent, GM_FORM_UNKNOWN_PROGRESS);
+}
+
+Test(setup, the_pay_of_the_whole_machine_stays_in_sight)
+{
+    struct gm_setup setup = fresh;
+    struct gm_form_view view;
+    gm_setup_output_read(
+        &setup,
+        "  cuda:0: 1 per day\n  cuda:1: 2 per day\n  together, 9 TFLOPS: 3 per day\n"
+        "    90 W leave 2 per day\nBuyers would see this\nhalf a line per day",
+        0);
+    gm_setup_view_make(&setup, 0, &view);
+    cr_assert_str_eq(view.summary,
+                     "At full load, together, 9 TFLOPS: 3 per day\n90 W leave 2 per day\n");
 }
 
 Test(setup, one_command_runs_at_a_time_and_the_dialog_stays_until_it_has_ended)

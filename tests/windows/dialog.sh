@@ -45,6 +45,7 @@ grep -q 'Double-click gradmill.exe' "$unpacked/START.txt" || fail "the zip does 
 double_click "$unpacked/gradmill.exe"
 until_true shows 'Button off &Uninstall'
 screenshot dialog-first.png
+"$wine" "$unpacked/gradmill-tray.exe" || fail "a second double click fails"
 click '&Install'
 until_true shows "Paste the operator's line"
 fill 'The &line' nonsense
@@ -61,7 +62,7 @@ fill 'Price of' 0,30
 fill '&Watts' 120
 click 'Show the &pay'
 until_true shows 'This is what the PC would earn'
-shows 'per hour.* W cost ' || fail "the pay or the cost is missing"
+shows 'Static on At full load, cuda:0.* W cost ' || fail "the pay or the cost is missing"
 screenshot dialog-pay.png
 [ ! -e "$key" ] || fail "a look at the pay has made a key"
 
@@ -72,7 +73,7 @@ until_true shows 'Button on Close'
 if [ -n "$(task)" ] || [ -e "$lasting" ]; then fail "a cancelled installation has left a service"; fi
 click '&Install'
 until_true shows 'msctls_progress32 on [3-9][0-9]'
-shows 'per hour' || fail "the installation does not show the pay"
+shows 'Static on At full load, cuda:0' || fail "the installation does not show the pay"
 screenshot dialog-test.png
 until_true shows 'runs with these settings'
 screenshot dialog-done.png
@@ -107,8 +108,8 @@ is_closed || fail "the Start menu opens the dialog instead of the service"
 
 # ---- An older zip asks first, and a newer one upgrades ----
 
-"$exe" service set --max-traffic 500GiB >"$dir/set.log" 2>&1 || fail "an option cannot be set"
 sed -i '1s/^gradmill-[0-9.]*/gradmill-99.0.0/' "$lasting/BUILD.txt"
+"$exe" service set --max-traffic 500GiB >"$dir/set.log" 2>&1 || fail "an option cannot be set"
 double_click "$dir/newer/gradmill.exe"
 until_true shows 'Button on &Replace'
 close

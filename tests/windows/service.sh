@@ -97,7 +97,7 @@ until_true icon_is $green
 kill -KILL "$(pid_of logon)"
 until_true worker_is_gone
 machine_run logon "$wine" "$lasting/gradmill-tray.exe"
-until_true icon_is $green
+until_true top_says '"worker":'
 key=$("$exe" top --json | text_field worker) pid=$(worker_pid)
 (cd "$dir" && install --reset --no-idle --cache scratch) || exit 1
 grep -q -e "--cache Z:$dir/scratch" "$dir/said.log" || fail "the cache depends on the folder in which the task starts"

@@ -16,6 +16,7 @@ struct gm_form_values {
 
 struct gm_form_view {
     char status[GM_FORM_TEXT_SIZE];
+    char summary[GM_FORM_TEXT_SIZE]; /* a few lines that stay in sight while the output scrolls */
     int percent; /* This is from 0 to 100, or one of the two constants for progress. */
     bool is_editable;
     /* Enter presses the first button. Escape and the window's own cross press the last. In a text,

@@ -12,12 +12,13 @@
 #include "base/os/windows/window.h"
 
 /* Lengths are in dialog units, which grow with the font and so with the screen's scale. */
-enum { WIDTH = 400, HEIGHT = 286, MARGIN = 8, INNER = WIDTH - 2 * MARGIN, BUTTON_WIDTH = 68 };
+enum { WIDTH = 400, HEIGHT = 296, MARGIN = 8, INNER = WIDTH - 2 * MARGIN, BUTTON_WIDTH = 68 };
 enum { ID_BUTTON = 100, ICON_COLOR = 0x57606A };
+enum { CLOSING_MS = 1000 }; /* Another dialog that is just closing gets this long. */
 
 struct gm_form {
-    HANDLE only; /* While this mutex exists, no other process opens the dialog. */
-    HWND hwnd, fields[GM_FORM_FIELDS], buttons[GM_FORM_BUTTONS], status, bar, output;
+    HANDLE only; /* The process that has the dialog open holds this mutex. */
+    HWND hwnd, fields[GM_FORM_FIELDS], buttons[GM_FORM_BUTTONS], status, summary, bar, output;
     struct gm_form_view view;
     int pressed;
 };
@@ -81,6 +82,7 @@ static void controls_add(struct gm_form *form, const char *const labels[static G
         (void)SendMessageW(form->fields[i], EM_SETLIMITTEXT, GM_FORM_TEXT_SIZE / 3, 0);
     }
     form->status = control_add(form, WC_STATICW, SS_NOPREFIX, (RECT){MARGIN, 110, INNER, 18}, 0);
+    form->summary = control_add(form, WC_STATICW, SS_NOPREFIX, (RECT){MARGIN, 140, INNER, 34}, 0);
     form->bar = control_add(form, PROGRESS_CLASSW, 0, (RECT){MARGIN, 130, INNER, 7}, 0);
     for (int i = 0; i < GM_FORM_BUTTONS; i++) {
         const LONG x = WIDTH - MARGIN + 4 - (GM_FORM_BUTTONS - i) * (BUTTON_WIDTH + 4);
@@ -89,7 +91,7 @@ static void controls_add(struct gm_form *form, const char *const labels[static G
             (RECT){x, HEIGHT - MARGIN - 14, BUTTON_WIDTH, 14}, i == 0 ? IDOK : ID_BUTTON + i);
     }
     form->output = control_add(form, WC_EDITW, lines | ES_READONLY | WS_VSCROLL,
-                               (RECT){MARGIN, 141, INNER, 117}, 0);
+                               (RECT){MARGIN, 176, INNER, 92}, 0);
 }
 
 struct gm_form *gm_form_open(const char *title, const char *const labels[static GM_FORM_FIELDS])
@@ -110,7 +112,7 @@ struct gm_form *gm_form_open(const char *title, const char *const labels[static 
     if (form == NULL)
         return NULL;
     form->only = CreateMutexW(NULL, FALSE, NAME);
-    if (GetLastError() == ERROR_ALREADY_EXISTS) {
+    if (WaitForSingleObject(form->only, CLOSING_MS) == WAIT_TIMEOUT) {
         SwitchToThisWindow(FindWindowA("#32770", title), TRUE);
     } else {
         (void)InitCommonControlsEx(
@@ -134,6 +136,7 @@ struct gm_form *gm_form_open(const char *title, const char *const labels[static 
 
 void gm_form_close(struct gm_form *form)
 {
+    (void)ReleaseMutex(form->only);
     (void)DestroyWindow(form->hwnd);
     (void)CloseHandle(form->only);
     gm_mem_free(form);
@@ -155,6 +158,8 @@ void gm_form_show(struct gm_form *form, const struct gm_form_view *view)
 {
     if (strcmp(view->status, form->view.status) != 0)
         text_set(form->status, view->status);
+    if (strcmp(view->summary, form->view.summary) != 0)
+        text_set(form->summary, view->summary);
     if (view->percent != form->view.percent)
         progress_show(form->bar, view->percent);
     for (int i = 0; i < GM_FORM_FIELDS; i++)
