@@ -2,8 +2,8 @@
    of PdhGetFormattedCounterArray: a call with too little room gives the size that is needed, the
    names lie in the same buffer, and a rate has no value before the second collection.
 
-   The variable GM_FAKE_PDH holds the counts, as words of the form m:INSTANCE=BYTES for memory and
-   l:INSTANCE=PERCENT for load. */
+   The variable GM_FAKE_PDH holds the counts, as words of the form m:INSTANCE=BYTES for memory,
+   w:INSTANCE=BYTES for that of a whole GPU, and l:INSTANCE=PERCENT for load. */
 #include <stdlib.h>
 #include <wchar.h>
 
@@ -28,7 +28,7 @@ struct counter {
 struct query {
     int collections;
     wchar_t text[TEXT_CHARS];
-    struct counter memory, load;
+    struct counter memory, load, whole;
 };
 
 EXPORT PdhOpenQueryW(const wchar_t *source, DWORD_PTR user, struct query **out);
@@ -44,6 +44,7 @@ EXPORT PdhOpenQueryW(const wchar_t *source, DWORD_PTR user, struct query **out)
     struct query *query = *out = calloc(1, sizeof *query);
     (void)source, (void)user;
     query->memory = (struct counter){query, L'm'};
+    query->whole = (struct counter){query, L'w'};
     query->load = (struct counter){query, L'l'};
     return 0;
 }
@@ -52,9 +53,10 @@ EXPORT PdhAddEnglishCounterW(struct query *query, const wchar_t *path, DWORD_PTR
                              struct counter **out)
 {
     (void)user;
-    *out = wcscmp(path, L"\\GPU Process Memory(*)\\Local Usage") == 0      ? &query->memory
-           : wcscmp(path, L"\\GPU Engine(*)\\Utilization Percentage") == 0 ? &query->load
-                                                                           : NULL;
+    *out = wcscmp(path, L"\\GPU Process Memory(*)\\Local Usage") == 0       ? &query->memory
+           : wcscmp(path, L"\\GPU Adapter Memory(*)\\Dedicated Usage") == 0 ? &query->whole
+           : wcscmp(path, L"\\GPU Engine(*)\\Utilization Percentage") == 0  ? &query->load
+                                                                            : NULL;
     return *out != NULL ? 0 : NO_COUNTER;
 }
 

@@ -132,6 +132,17 @@ Test(wddm, a_desktop_a_video_and_another_cards_game_leave_the_card_to_the_worker
                  12288 * MIB - reading.memory_used_bytes);
 }
 
+Test(wddm, memory_that_two_programs_share_counts_once)
+{
+    desktop_setup();
+    gm_text_append(counts, sizeof counts, " w:%s_phys_0=%llu w:%s_phys_0=1", OURS,
+                   (unsigned long long)(8000 * MIB), OTHER);
+    cr_assert(SetEnvironmentVariableA("GM_FAKE_PDH", counts));
+    cr_assert_eq(rival_poll_for(8), GM_LIMITS_NO);
+    cr_assert_eq(reading.memory_used_bytes, 8000 * MIB);
+    cr_assert_eq(gm_hw_memory_free(&card, "/proc", "/sys"), 4288 * MIB);
+}
+
 Test(wddm, a_game_gets_the_card_by_its_load_or_while_paused_by_its_memory)
 {
     desktop_setup();

@@ -22,7 +22,7 @@ struct gm_gpu_counters {
     (PDH_HCOUNTER, DWORD, DWORD *, DWORD *, PDH_FMT_COUNTERVALUE_ITEM_W *);
     PDH_STATUS(WINAPI *close)(PDH_HQUERY);
     PDH_HQUERY query;
-    PDH_HCOUNTER memory, load;
+    PDH_HCOUNTER memory, load, whole;
     char pci[16];
     LUID luid;
 };
@@ -84,8 +84,8 @@ static bool luid_find(const char *pci, LUID *out)
 
 /* ---- the counters ---- */
 
-/* The counter "Local Usage" is the memory that is resident on the GPU now. "Dedicated Usage" is
-   avoided, because it is known to grow spuriously. */
+/* The counter "Local Usage" is the memory that is resident on the GPU now. A process's "Dedicated
+   Usage" is avoided, because it is known to grow spuriously. */
 static bool query_open(struct gm_gpu_counters *c)
 {
     void *pdh = gm_library_open("pdh.dll");
@@ -96,6 +96,8 @@ static bool query_open(struct gm_gpu_counters *c)
            gm_library_entry_find(pdh, "PdhCloseQuery", &c->close) &&
            c->open(NULL, 0, &c->query) == ERROR_SUCCESS &&
            c->add(c->query, L"\\GPU Process Memory(*)\\Local Usage", 0, &c->memory) ==
+               ERROR_SUCCESS &&
+           c->add(c->query, L"\\GPU Adapter Memory(*)\\Dedicated Usage", 0, &c->whole) ==
                ERROR_SUCCESS &&
            c->add(c->query, L"\\GPU Engine(*)\\Utilization Percentage", 0, &c->load) ==
                ERROR_SUCCESS;
@@ -121,13 +123,15 @@ void gm_gpu_counters_close(struct gm_gpu_counters *counters)
 }
 
 /* Parses a counter instance's name, such as
-   "pid_1234_luid_0x00000000_0x0000C3A1_phys_0_eng_2_engtype_3D". Returns false for other GPUs and
-   for video engines. */
+   "pid_1234_luid_0x00000000_0x0000C3A1_phys_0_eng_2_engtype_3D", which for the whole GPU begins at
+   "luid". Returns false for other GPUs and for video engines. */
 static bool instance_read(const wchar_t *name, LUID luid, uint32_t *pid)
 {
     unsigned high, low;
-    return swscanf(name, L"pid_%u_luid_%x_%x", pid, &high, &low) == 3 && low == luid.LowPart &&
-           high == (unsigned)luid.HighPart && wcsstr(name, L"_engtype_Video") == NULL;
+    return (swscanf(name, L"pid_%u_luid_%x_%x", pid, &high, &low) == 3 ||
+            swscanf(name, L"luid_%x_%x", &high, &low) == 2) &&
+           low == luid.LowPart && high == (unsigned)luid.HighPart &&
+           wcsstr(name, L"_engtype_Video") == NULL;
 }
 
 /* Utilization is computed from two samples, so it is missing on the first read, and for a process
@@ -144,12 +148,12 @@ static bool counter_read(const struct gm_gpu_counters *counters, PDH_HCOUNTER co
                                                         items) == ERROR_SUCCESS;
     for (DWORD i = 0; read && i < count; i++) {
         const PDH_FMT_COUNTERVALUE *value = &items[i].FmtValue;
-        struct gm_gpu_count one = {.pid = 0};
+        struct gm_gpu_count one = {.is_whole = counter == counters->whole};
         if (value->CStatus > PDH_CSTATUS_NEW_DATA || value->largeValue <= 0 ||
             !instance_read(items[i].szName, counters->luid, &one.pid))
             continue;
         one.is_ours = one.pid == GetCurrentProcessId();
-        if (counter == counters->memory)
+        if (counter != counters->load)
             one.memory_bytes = (uint64_t)value->largeValue;
         else
             one.percent = (uint32_t)gm_u64_min((uint64_t)value->largeValue, 100);
@@ -166,6 +170,7 @@ bool gm_gpu_counters_read(struct gm_gpu_counters *counters,
         counters->collect(counters->query) != ERROR_SUCCESS ||
         !counter_read(counters, counters->memory, take, ctx))
         return false;
+    (void)counter_read(counters, counters->whole, take, ctx);
     (void)counter_read(counters, counters->load, take, ctx);
     return true;
 }
