@@ -3,6 +3,7 @@
      desk sleep|wake|shutdown   notifies the worker as Windows would, and waits for its answer
      desk crash                 ends the worker as an access violation would
      desk game                  runs full screen without any input, until it is killed
+     desk menu                  succeeds if a menu is open
      desk read                  prints the controls of all dialogs, as a screen reader finds them */
 #include <fcntl.h>
 #include <io.h>
@@ -60,6 +61,8 @@ int main(int argc, char **argv)
     const HWND worker = FindWindowW(L"Gradmill", L"Gradmill worker");
     if (strcmp(what, "game") == 0)
         return fullscreen_window_run();
+    if (strcmp(what, "menu") == 0)
+        return !IsWindowVisible(FindWindowA("#32768", NULL));
     if (strcmp(what, "read") == 0)
         return dialogs_print();
     if (worker == NULL)

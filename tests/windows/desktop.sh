@@ -31,8 +31,7 @@ wine_end() { env -u TMPDIR WINEPREFIX="$GM_WINE_PREFIX" wineserver -k; return "$
 screenshot() { python3 "$screen" "$dir/Xvfb_screen0" save "$shots/$1"; }
 icon_is() { place=$(python3 "$screen" "$dir/Xvfb_screen0" find "$1"); }
 icon_is_gone() { ! icon_is $green && ! icon_is $blue && ! icon_is $grey && ! icon_is $amber && ! icon_is $red; }
-# The menu is white, and lies below the icon.
-menu_is_open() { white=$(python3 "$screen" "$dir/Xvfb_screen0" find ffffff) && [ "${white#* }" -gt $((${place#* } + 25)) ]; }
+menu_is_open() { "$wine" "$desk" menu 2>/dev/null; }
 # Opens the tray icon's menu, and chooses the NUMBERth command from the bottom.
 menu_choose() { # NUMBER [SCREENSHOT]
     # shellcheck disable=SC2086 # two coordinates

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/os/form.h"
 #include "base/os/machine.h"
 #include "base/os/windows/native.h"
 
@@ -82,6 +83,14 @@ unsigned gm_terminal_columns(FILE *stream)
     if (console == NULL || !GetConsoleScreenBufferInfo(console, &screen))
         return 0;
     return (unsigned)(screen.srWindow.Right - screen.srWindow.Left + 1);
+}
+
+/* A script may also give a program a console of its own, but then takes its output. */
+bool gm_form_console_leave(void)
+{
+    DWORD processes[2];
+    return gm_terminal_is(stdin) && gm_terminal_is(stdout) && gm_terminal_is(stderr) &&
+           GetConsoleProcessList(processes, ARRAYSIZE(processes)) == 1 && FreeConsole();
 }
 
 /* ---- printing ---- */

@@ -7,7 +7,6 @@
 #include <commctrl.h>
 
 #include "base/mem.h"
-#include "base/os/machine.h"
 #include "base/os/windows/native.h"
 #include "base/os/windows/window.h"
 
@@ -214,12 +213,4 @@ bool gm_form_confirm(struct gm_form *form, const char *question)
 {
     return MessageBoxA(form->hwnd, question, "Gradmill",
                        MB_YESNO | MB_DEFBUTTON2 | MB_ICONWARNING) == IDYES;
-}
-
-/* A script may also give a program a console of its own, but then takes its output. */
-bool gm_form_console_leave(void)
-{
-    DWORD processes[2];
-    return gm_terminal_is(stdin) && gm_terminal_is(stdout) && gm_terminal_is(stderr) &&
-           GetConsoleProcessList(processes, ARRAYSIZE(processes)) == 1 && FreeConsole();
 }
