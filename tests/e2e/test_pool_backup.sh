@@ -81,11 +81,11 @@ cmp backup/broker.key earlier/broker.key || fail "a new pool has replaced the sa
 
 # The ledger on another disk has newer terms than the backup, and they stay.
 rm -r pool
-up --dir pool --listen "$address" --log ledger --fee 1 --notice 0
+up --dir pool --listen "$address" --log ledger --fee 1% --notice 0
 refused 2 'ran with --log' broker backup pool old
 "$gradmill" broker backup pool old --log ledger >/dev/null || fail "no backup with --log"
 finish TERM up
-up --dir pool --fee 2
+up --dir pool --fee 2%
 until_true eval '"$gradmill" terms --broker "$address" --broker-key pool/broker.key.pub --key pool/broker.key | grep -q "2 *%"'
 finish TERM up
 rm -r pool
