@@ -157,6 +157,7 @@ void gm_broker_free(struct gm_broker *broker)
         gm_mem_free(broker->ledger.lots[i]);
     for (size_t i = 0; i < broker->ledger.order_count; i++)
         gm_mem_free(broker->ledger.orders[i]);
+    gm_broker_text_fini(&broker->draft);
     gm_broker_text_fini(&broker->ledger.book.terms);
     gm_broker_text_fini(&broker->ledger.book.terms_next);
     for (size_t i = 0; i < broker->ledger.book.assent_count; i++)

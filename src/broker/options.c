@@ -5,13 +5,20 @@
 
 #include "broker/billing/terms.h"
 #include "broker/state/records/record.h"
-#include "trust/cbor/schema.h"
+#include "broker/state/records/schemas.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
 
 #define STORED(number, member)                                                                     \
-    GM_SCHEMA_FIELD(struct gm_broker_config, number, member, &gm_schema_uint)
+    GM_SCHEMA_FIELD(struct gm_broker, number, stored.member, &gm_schema_uint)
 static const struct gm_schema_field stored_fields[] = {
-    STORED(0, job_kept_ms),         STORED(1, quotas.disk_bytes), STORED(2, keep_checkpoints),
-    STORED(3, recheck_checkpoints), STORED(4, notice_ms),         GM_SCHEMA_END,
+    STORED(0, job_kept_ms),
+    STORED(1, quotas.disk_bytes),
+    STORED(2, keep_checkpoints),
+    STORED(3, recheck_checkpoints),
+    STORED(4, notice_ms),
+    GM_SCHEMA_FIELD(struct gm_broker, 5, draft, &gm_broker_blob_type, .optional = true),
+    GM_SCHEMA_END,
 };
 
 /* An option has a row for each member that it sets. --price-moves is a switch, which a --price
@@ -79,7 +86,7 @@ enum gm_status gm_broker_options_load(struct gm_broker *broker, const struct gm_
 {
     if (key->size_bytes != 0)
         return gm_error_set(r->err, GM_INVALID, "the options' key of %u bytes", key->size_bytes);
-    return gm_schema_pairs_read(stored_fields, &broker->stored, r);
+    return gm_schema_pairs_read(stored_fields, broker, r);
 }
 
 static enum gm_status terms_keep(struct gm_broker *broker, struct gm_error *err)
@@ -100,6 +107,9 @@ static enum gm_status terms_keep(struct gm_broker *broker, struct gm_error *err)
         last.contract_count = 0;
     options_copy(wanted, &last, wanted->kept_options, true);
     wanted->price_moves |= moves;
+    if (broker->ledger.book.terms.size_bytes ==
+        0) /* Without announced terms, these hold at once. */
+        options_copy(&broker->config, wanted, UINT32_MAX, true);
     return GM_OK;
 }
 
@@ -118,10 +128,10 @@ static enum gm_status options_put(const struct gm_broker *broker, struct gm_brok
     struct gm_broker_config defaults;
     struct gm_buf value;
     gm_broker_config_init(&defaults);
-    if (stored_options_equal(&broker->stored, &defaults))
+    if (stored_options_equal(&broker->stored, &defaults) && broker->draft.size_bytes == 0)
         return drops ? gm_broker_out_drop(out, key) : GM_OK;
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
-    gm_schema_put(stored_fields, &broker->stored, &value);
+    gm_schema_put(stored_fields, broker, &value);
     const enum gm_status status =
         value.status != GM_OK ? value.status : gm_broker_out_put(out, key, gm_buf_view(&value));
     gm_buf_fini(&value);
@@ -130,8 +140,18 @@ static enum gm_status options_put(const struct gm_broker *broker, struct gm_brok
 
 enum gm_status gm_broker_options_store(struct gm_broker *broker)
 {
-    if (stored_options_equal(&broker->stored, &broker->wanted))
-        return GM_OK;
+    struct gm_broker_config defaults;
+    struct gm_buf draft;
+    gm_broker_config_init(&defaults);
+    gm_buf_init(&draft, GM_TOKEN_BYTES_MAX);
+    enum gm_status status = gm_broker_terms_draft(broker, &defaults, &draft);
+    const bool same = gm_bytes_equal(gm_buf_view(&draft), gm_broker_text_view(&broker->draft));
+    gm_broker_text_fini(&broker->draft);
+    if (status == GM_OK && draft.size_bytes > 0)
+        status = gm_broker_text_set(&broker->draft, gm_buf_view(&draft));
+    gm_buf_fini(&draft);
+    if (status != GM_OK || (same && stored_options_equal(&broker->stored, &broker->wanted)))
+        return status;
     options_copy(&broker->stored, &broker->wanted, UINT32_MAX, false);
     GM_TRY(options_put(broker, broker->out, true));
     return gm_broker_ledger_revision_bump(broker);

@@ -12,7 +12,8 @@ enum gm_status gm_broker_options_load(struct gm_broker *broker, const struct gm_
 /* Gives the options that were not given their stored values, once all entries are loaded. */
 enum gm_status gm_broker_options_restore(struct gm_broker *broker,
                                          struct gm_error *err) GM_MUST_USE;
-/* Stores the options that this start has changed. Terms are stored when they are announced. */
+/* Stores the options that this start has changed. Terms with a price are stored when they are
+ * announced. */
 enum gm_status gm_broker_options_store(struct gm_broker *broker) GM_MUST_USE;
 enum gm_status gm_broker_options_snapshot(const struct gm_broker *broker,
                                           struct gm_broker_out *out) GM_MUST_USE;

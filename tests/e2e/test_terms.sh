@@ -16,6 +16,19 @@ terms_have() { ask terms --json | grep -q "$1"; }
 days_kept() { echo $((($(date -u -d "$(job_text kept_until)" +%s) - $(date +%s) + 43200) / 86400)); }
 
 start_refused "token's address" --pays-on $contract
+
+# A broker that never had a price has announced no terms, and must keep them all the same.
+broker_start --dir "$dir/free" --fee 7% --currency EUR --replay-first 50 --operator "$dir/house.key.pub" \
+    --pays-on $contract:$token
+terms_have '"currency":"EUR"' && operate members >/dev/null 2>&1 || fail "the free broker does not answer"
+finish TERM broker
+broker_start --dir "$dir/free" --fee 8%
+terms_have '"currency":"EUR","fee_ppm":80000' && operate members >/dev/null 2>&1 || fail "a free broker forgets its terms"
+finish TERM broker
+broker_start --dir "$dir/free" --price 1
+until_true terms_have "\"EUR\",\"fee_ppm\":80000.*\"replay_first\":50.*\"operators\":1.*$contract:$token"
+finish TERM broker
+
 job_write job 2 2 0
 broker_start --price 1000 --fee 10% --keep-jobs 3d --disk 300KiB --pays-on $contract:$token --log "$dir/log"
 operate credit "$dir/requester.key.pub" 100 >/dev/null 2>&1 || fail "no credits"
@@ -45,3 +58,9 @@ operate account "$dir/a.key.pub" --json | grep -qF "$(cat "$dir/net")," || fail 
 operate account "$dir/a.key.pub" | tr '\n' ' ' | tr -s ' ' | grep -q 'can be replaced' || fail "the stored address is final"
 job=$(ask status --json | text_field job | head -n 1)
 [ "$(days_kept)" = 3 ] || fail "the stored job is kept for $(days_kept) days"
+
+finish TERM broker
+rm -r "$dir/broker"
+tar -xJf tests/stored/store21-draft.txz -C "$dir" --no-same-owner
+broker_start
+terms_have '"currency":"EUR","fee_ppm":70000' || fail "a stored broker without a price has lost its terms"

@@ -13,10 +13,8 @@
 #include "tlog/leaf.h"
 #include "trust/token/token_terms.h"
 
-/* Returns the terms that the broker's start-up options ask for. */
-static struct gm_terms terms_from_options(const struct gm_broker *broker)
+static struct gm_terms terms_from_options(const struct gm_broker_config *config)
 {
-    const struct gm_broker_config *config = &broker->wanted;
     struct gm_terms terms = {
         .price = config->price,
         .moves = config->price_moves,
@@ -154,11 +152,23 @@ enum gm_status gm_broker_terms_last_read(const struct gm_broker *broker, struct 
 {
     const struct gm_broker_book *book = &broker->ledger.book;
     struct gm_terms_token last;
-    const enum gm_status status = book->assent_count > 0 ? terms_read(&book->assents[0], &last)
-                                                         : newest_terms_read(broker, &last);
+    const enum gm_status status = book->terms.size_bytes == 0 ? terms_read(&broker->draft, &last)
+                                  : book->assent_count > 0    ? terms_read(&book->assents[0], &last)
+                                                              : newest_terms_read(broker, &last);
     *out = last.terms;
-    *found = book->terms.size_bytes != 0;
+    *found = book->terms.size_bytes != 0 || broker->draft.size_bytes != 0;
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "the stored terms are damaged");
+}
+
+enum gm_status gm_broker_terms_draft(const struct gm_broker *broker,
+                                     const struct gm_broker_config *defaults, struct gm_buf *out)
+{
+    const struct gm_terms_token draft = {.terms = terms_from_options(&broker->wanted)};
+    const struct gm_terms usual = terms_from_options(defaults);
+    if (broker->ledger.book.terms.size_bytes != 0 || draft.terms.price != 0 ||
+        gm_terms_equal(&draft.terms, &usual))
+        return GM_OK;
+    return gm_terms_token_sign(&draft, broker->config.key, out, NULL);
 }
 
 /* Counts the operators' signatures that are still needed before the terms `wanted` can replace
@@ -235,7 +245,7 @@ static enum gm_status stale_signatures_drop(struct gm_broker *broker, const stru
 enum gm_status gm_broker_terms_tick(struct gm_broker *broker)
 {
     const uint64_t now_s = broker->event->now.unix_ms / 1000;
-    const struct gm_terms wanted = terms_from_options(broker);
+    const struct gm_terms wanted = terms_from_options(&broker->wanted);
     const bool begins = broker->ledger.book.terms.size_bytes == 0;
     struct gm_terms_token newest, next;
     uint64_t lacking = 0;
@@ -261,7 +271,7 @@ enum gm_status gm_broker_terms_tick(struct gm_broker *broker)
 
 enum gm_status gm_broker_proposed_ask(struct gm_broker *broker)
 {
-    const struct gm_terms wanted = terms_from_options(broker);
+    const struct gm_terms wanted = terms_from_options(&broker->wanted);
     struct gm_message reply = {.type = GM_MESSAGE_PROPOSED};
     struct gm_terms_token newest;
     struct gm_buf token;
@@ -284,7 +294,7 @@ static bool is_operator(const struct gm_terms *terms, const struct gm_key_public
 
 enum gm_status gm_broker_assent(struct gm_broker *broker, const struct gm_msg_assent *assent)
 {
-    const struct gm_terms wanted = terms_from_options(broker);
+    const struct gm_terms wanted = terms_from_options(&broker->wanted);
     struct gm_terms_token newest, said, other;
     struct gm_error err;
     GM_TRY(newest_terms_read(broker, &newest));

@@ -22,9 +22,14 @@ enum gm_status gm_broker_assent(struct gm_broker *broker,
 enum gm_status gm_broker_terms_restore(struct gm_broker *broker, struct gm_error *err) GM_MUST_USE;
 
 /* Reads the terms that the operator asked for last: a proposal that has a signature, or else the
-   newest that were announced. *found is false if the broker never had terms. */
+   newest that were announced, or else its draft. *found is false if there are none of these. */
 enum gm_status gm_broker_terms_last_read(const struct gm_broker *broker, struct gm_terms *out,
                                          bool *found, struct gm_error *err) GM_MUST_USE;
+/* A broker that never had a price announces no terms, and keeps them as a draft. This appends that
+   token to `out`, unless the terms are announced or are the defaults. */
+enum gm_status gm_broker_terms_draft(const struct gm_broker *broker,
+                                     const struct gm_broker_config *defaults,
+                                     struct gm_buf *out) GM_MUST_USE;
 /* Copies terms into a configuration, except for their operators. `currency` holds its text. */
 void gm_broker_terms_copy(struct gm_broker_config *config, const struct gm_terms *terms,
                           char currency[static GM_TERMS_CURRENCY_SIZE]);
