@@ -57,9 +57,15 @@ enum gm_status gm_broker_terms_ask(struct gm_broker *broker)
 enum gm_status gm_broker_credits_lack(struct gm_broker *broker, const struct gm_key_public *key,
                                       uint64_t there_nano, uint64_t wanted_nano)
 {
+    const struct gm_message *message = broker->event->message;
+    /* Another partition may send bought credits, so only all of them are sure to hold the
+       earnings. */
+    const uint64_t asked_nano = message->type == GM_MESSAGE_CREDIT && message->credit.earnings != 0
+                                    ? GM_BROKER_CREDITS_MAX_NANO
+                                    : wanted_nano - there_nano;
     bool coming = false;
     if (key != NULL && broker->config.partition_count > 1)
-        GM_TRY(gm_broker_remote_credits_request(broker, key, wanted_nano - there_nano, &coming));
+        GM_TRY(gm_broker_remote_credits_request(broker, key, asked_nano, &coming));
     if (coming)
         return gm_broker_out_error(broker->out, broker->event->handle, GM_BUSY, GATHER_LOOK_MS,
                                    "the credits are being transferred from another broker");
