@@ -2,6 +2,7 @@ gm_test(NAME test_service SOURCES test_texts.c test_tray.c DEPENDS gm_service)
 if(TARGET test_service)
   target_compile_definitions(test_service PRIVATE GM_DEBIAN="${PROJECT_SOURCE_DIR}/packaging/debian")
 endif()
+gm_test(NAME test_setup SOURCES test_setup.c DEPENDS gm_service)
 if(NOT GM_SANITIZE)
   foreach(story install mistakes steer)
     gm_script_test(NAME service_${story} SCRIPT ${story}.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:fake_laptop>
