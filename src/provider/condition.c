@@ -102,10 +102,10 @@ struct gm_owner_state gm_owner_state_find(const struct gm_state_facts *facts)
     /* A broker's refusal of another protocol names the side that must upgrade. */
     if (strstr(facts->unreachable, "upgrade your gradmill") != NULL)
         return state_make("outdated", true, facts->unreachable);
-    if (facts->unreachable[0] != '\0')
-        return state_make("unreachable", true, facts->unreachable);
-    if (facts->redeems)
-        return state_make("starting", true, "waits for the broker, to redeem its invitation");
+    if (facts->redeems || facts->unreachable[0] != '\0')
+        return state_make(facts->unreachable[0] != '\0' ? "unreachable" : "starting", true,
+                          facts->redeems ? "waits for the broker, to redeem its invitation"
+                                         : facts->unreachable);
     return facts->device_count > 0 ? devices_state_find(facts)
                                    : state_make("starting", true, "it is testing its devices");
 }

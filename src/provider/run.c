@@ -387,7 +387,7 @@ static void *work_main(void *arg)
     gm_lending_end(&worker->lending);
     if (run->runner != NULL)
         accepted_work_log(run, &worker->owner.tally.work);
-    gm_service_end_note(worker->owner.folder, exit_reason(run));
+    gm_service_end_note(worker->owner.folder, exit_reason(run), gm_clock_unix_s());
     gm_runner_farewell(&worker->config, exit_reason(run));
     gm_runner_free(run->runner);
     gm_presence_free(run->presence);

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "base/text.h"
 #include "call/version.h"
 #include "provider/calls.h"
@@ -217,7 +218,7 @@ static enum gm_status owner_controls_open(gradmill_worker *worker, struct gm_err
     worker->owner.price_min = worker->config.price_min;
     worker->owner.devices_asked = device != NULL ? device : "";
     gm_owner_start(&worker->owner, dir);
-    gm_service_end_note(dir, NULL);
+    gm_service_end_note(dir, NULL, 0);
     if (gm_worker_json_write(&worker->args, &worker->keys, err) != GM_OK)
         gm_log(&worker->log, GM_LOG_WARN, "gradmill account --dir will not work: %s", err->text);
     if (gm_owner_socket_open(&worker->owner, dir, err) != GM_OK)
@@ -274,7 +275,7 @@ enum gm_status gm_provider_open(struct gm_call *call, void *ctx, struct gm_error
     const enum gm_status status = worker_subsystems_open(worker, call, err);
     (void)gm_events_deliver(&worker->events, call, 0);
     if (status != GM_OK && status != GM_BUSY)
-        gm_service_end_note(gm_args_value(&call->args, "--dir"), err->text);
+        gm_service_end_note(gm_args_value(&call->args, "--dir"), err->text, gm_clock_unix_s());
     if (status == GM_OK)
         *opening->out = worker;
     else

@@ -6,7 +6,6 @@
 #include <jansson.h>
 
 #include "base/file.h"
-#include "base/os/clock.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "limits/server/control.h"
@@ -110,7 +109,7 @@ enum gm_status gm_service_worker_read(const char *folder, struct gm_config *out,
     return status;
 }
 
-void gm_service_end_note(const char *folder, const char *why)
+void gm_service_end_note(const char *folder, const char *why, uint64_t now_s)
 {
     char path[GM_PATH_MAX], when[GM_TEXT_TIME_CHARS], line[GM_ERROR_TEXT_SIZE] = "";
     if (!worker_has_run(folder))
@@ -118,8 +117,7 @@ void gm_service_end_note(const char *folder, const char *why)
     gm_path_discard(gm_service_path_in(path, folder, END_NOTE));
     if (why == NULL)
         return;
-    gm_text_append(line, sizeof line, "ended at %s: %s", gm_text_from_time(when, gm_clock_unix_s()),
-                   why);
+    gm_text_append(line, sizeof line, "ended at %s: %s", gm_text_from_time(when, now_s), why);
     (void)!gm_file_write(path, 0644, (struct gm_bytes){(const uint8_t *)line, strlen(line)}, NULL);
 }
 

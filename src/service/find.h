@@ -21,7 +21,7 @@ enum gm_status gm_service_worker_read(const char *folder, struct gm_config *out,
 
 /* Leaves a line in a worker's folder that says when and why it has ended. With NULL, the line is
    removed. A folder in which no worker has run is left alone. */
-void gm_service_end_note(const char *folder, const char *why);
+void gm_service_end_note(const char *folder, const char *why, uint64_t now_s);
 /* Reads that line, and returns false if there is none. */
 bool gm_service_end_read(const char *folder, char out[static GM_ERROR_TEXT_SIZE]);
 

@@ -103,6 +103,7 @@ until_true ledger_agrees
 finish TERM a
 finish TERM b
 mkdir "$dir/c"
+: >"$dir/c/lock"
 sed -e "s/\"time\":[0-9]*/\"time\":$(date +%s)/g" -e "s/\(\"broker\":\"\)[0-9a-f]*/\1$(key_hex broker)/" \
     -e "s/\(\"worker\":\"\)[0-9a-f]*/\1$(key_hex shared)/" "$(dirname "$0")/../stored/tally1.json" >"$dir/c/tally.json"
 lend c --power-price 0.25 --slot 2

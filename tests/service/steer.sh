@@ -152,9 +152,9 @@ run 0 top
 for rows in 12 24; do
     python3 "$service_tools/screen.py" $rows "$gradmill" top >said.log || fail "q does not end top"
     [ "$(wc -l <said.log)" -lt $rows ] || fail "top overflows $rows lines: $(cat said.log)"
-    said '^state .*new terms.* 24 h .*balance .*slot 0 cuda'
+    said '^state .*new terms.* 24 h .*balance '
 done
-said 'recommends.*Payday'
+said 'recommends.*Payday.*slot 0 cuda'
 
 # ---- A removed member's worker says why it has ended, and --reset drops the limits. ----
 
