@@ -34,6 +34,7 @@ job_submit job
 worker_start house
 mkdir -p "$dir/host/held"
 cd "$dir/host" || exit 1
+: >held/lock
 echo 0 >held/paused
 printf '#!/bin/sh\necho >>asked\necho 0\n' >decide
 chmod +x decide
