@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "base/file.h"
+#include "base/own/own.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "limits/server/control.h"
@@ -17,8 +18,9 @@ static const char END_NOTE[] = "worker.ended";
 
 static bool worker_has_run(const char *folder)
 {
-    char path[GM_PATH_MAX];
-    return gm_path_exists(gm_service_path_in(path, folder, "worker.json"));
+    struct gm_config config;
+    struct gm_error ignored;
+    return gm_service_worker_read(folder, &config, &ignored) == GM_OK;
 }
 
 static bool stopped_worker_find(char folder[static GM_PATH_MAX])
@@ -112,9 +114,11 @@ enum gm_status gm_service_worker_read(const char *folder, struct gm_config *out,
 void gm_service_end_note(const char *folder, const char *why, uint64_t now_s)
 {
     char path[GM_PATH_MAX], when[GM_TEXT_TIME_CHARS], line[GM_ERROR_TEXT_SIZE] = "";
-    if (!worker_has_run(folder))
+    struct gm_error ignored;
+    if (!worker_has_run(folder) || gm_own_file_check(gm_service_path_in(path, folder, END_NOTE),
+                                                     "ended at *", &ignored) != GM_OK)
         return;
-    gm_path_discard(gm_service_path_in(path, folder, END_NOTE));
+    gm_path_discard(path);
     if (why == NULL)
         return;
     gm_text_append(line, sizeof line, "ended at %s: %s", gm_text_from_time(when, now_s), why);

@@ -72,9 +72,9 @@ static size_t row_height(const json_t *row)
 /* Leaves out the least important kinds of rows until the others fit, and returns whether it has. */
 static bool rows_shorten(json_t *rows, size_t lines)
 {
-    static const char *const kinds[] = {"sent",   "fee",   "work",   "traffic", "worker",
-                                        "escrow", "price", "energy", "month",   "machine",
-                                        "detail", "net",   "earned", "message", "upgrade"};
+    static const char *const kinds[] = {
+        "sent",  "fee",     "work",   "traffic", "worker", "escrow",  "price",   "energy",
+        "month", "machine", "detail", "net",     "earned", "message", "upgrade", "warning"};
     const size_t count = json_array_size(rows);
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         size_t height = json_array_size(rows) < count;
