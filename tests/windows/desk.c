@@ -3,7 +3,7 @@
      desk sleep|wake|shutdown   notifies the worker as Windows would, and waits for its answer
      desk crash                 ends the worker as an access violation would
      desk game                  runs full screen without any input, until it is killed
-     desk menu                  succeeds if a menu is open
+     desk menu                  prints the middle of the open menu's last row, and a row's height
      desk read                  prints the controls of all dialogs, as a screen reader finds them */
 #include <fcntl.h>
 #include <io.h>
@@ -49,9 +49,19 @@ static BOOL CALLBACK control_print(HWND control, LPARAM unused)
 
 static int dialogs_print(void)
 {
-    (void)_setmode(_fileno(stdout), _O_BINARY);
     for (HWND dialog = NULL; (dialog = FindWindowExA(NULL, dialog, "#32770", NULL)) != NULL;)
         EnumChildWindows(dialog, control_print, 0);
+    return 0;
+}
+
+static int menu_print(void)
+{
+    const HWND menu = FindWindowA("#32768", NULL);
+    const int row = GetSystemMetrics(SM_CYMENU) - 1;
+    RECT place;
+    if (!IsWindowVisible(menu) || !GetWindowRect(menu, &place))
+        return 1;
+    printf("%ld %ld %d\n", (place.left + place.right) / 2, place.bottom - 3 - row / 2, row);
     return 0;
 }
 
@@ -59,10 +69,11 @@ int main(int argc, char **argv)
 {
     const char *what = argc == 2 ? argv[1] : "";
     const HWND worker = FindWindowW(L"Gradmill", L"Gradmill worker");
+    (void)_setmode(_fileno(stdout), _O_BINARY);
     if (strcmp(what, "game") == 0)
         return fullscreen_window_run();
     if (strcmp(what, "menu") == 0)
-        return !IsWindowVisible(FindWindowA("#32768", NULL));
+        return menu_print();
     if (strcmp(what, "read") == 0)
         return dialogs_print();
     if (worker == NULL)

@@ -31,15 +31,16 @@ wine_end() { env -u TMPDIR WINEPREFIX="$GM_WINE_PREFIX" wineserver -k; return "$
 screenshot() { python3 "$screen" "$dir/Xvfb_screen0" save "$shots/$1"; }
 icon_is() { place=$(python3 "$screen" "$dir/Xvfb_screen0" find "$1"); }
 icon_is_gone() { ! icon_is $green && ! icon_is $blue && ! icon_is $grey && ! icon_is $amber && ! icon_is $red; }
-menu_is_open() { "$wine" "$desk" menu 2>/dev/null; }
-# Opens the tray icon's menu, and chooses the NUMBERth command from the bottom.
+menu_is_open() { "$wine" "$desk" menu >"$dir/menu.log" 2>/dev/null; }
+# Opens the tray icon's menu, and clicks the NUMBERth command from the bottom.
 menu_choose() { # NUMBER [SCREENSHOT]
     # shellcheck disable=SC2086 # two coordinates
     xdotool mousemove $place click 3
     until_true menu_is_open
-    for _ in $(seq "$1"); do xdotool key --delay 200 Up; done
+    read -r x y row <"$dir/menu.log"
+    xdotool mousemove "$x" $((y - ($1 - 1) * row))
     [ -z "${2:-}" ] || screenshot "$2"
-    xdotool key Return
+    xdotool click 1
 }
 
 top_says() { "$exe" top --json 2>/dev/null | grep -q -e "$1"; }
