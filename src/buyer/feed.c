@@ -417,6 +417,8 @@ static enum gm_status answers_write(struct feeding *f, const struct gm_job_view 
                     (unsigned long long)view->single_steps, (unsigned long long)view->step);
     gm_json_lines_close(&out);
     gm_mem_free(path);
+    if (status == GM_OK)
+        gm_job_fetch_confirm(&f->buyer->market, view->job, deliverable_steps(view));
     return status;
 }
 

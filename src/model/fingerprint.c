@@ -102,11 +102,25 @@ enum gm_status gm_fingerprint_format(const struct gm_weights *base, uint32_t all
     return GM_OK;
 }
 
-/* A missing field does not count as different, since earlier releases recorded fewer. */
-static bool recorded_hash_differs(const struct gm_json *noted, const char *field, const char *hex)
+void gm_fingerprint_disown(char text[static GM_FINGERPRINT_CHARS])
 {
-    const char *text = json_string_value(json_object_get(noted->root, field));
+    char hashes[GM_FINGERPRINT_CHARS - sizeof "{\"not\": }\n" + 1];
+    (void)snprintf(hashes, sizeof hashes, "%.*s", (int)strcspn(text, "\n"), text);
+    (void)snprintf(text, GM_FINGERPRINT_CHARS, "{\"not\": %s}\n", hashes);
+}
+
+/* A missing field does not count as different, since earlier releases recorded fewer. */
+static bool recorded_hash_differs(const json_t *noted, const char *field, const char *hex)
+{
+    const char *text = json_string_value(json_object_get(noted, field));
     return text != NULL && strcmp(text, hex) != 0;
+}
+
+static bool hashes_differ(const json_t *noted, const struct fingerprint *print)
+{
+    return recorded_hash_differs(noted, "norms_and_biases", print->norms_and_biases) ||
+           recorded_hash_differs(noted, "matrices", print->matrices) ||
+           recorded_hash_differs(noted, "rows", print->rows);
 }
 
 enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char *base_folder,
@@ -118,11 +132,12 @@ enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char 
     if (noted == NULL)
         return GM_OK;
     const enum gm_status status = fingerprint_make(base, &print, err);
+    const json_t *other = json_object_get(noted->root, "not");
     const bool norms =
-        status == GM_OK && recorded_hash_differs(noted, "norms_and_biases", print.norms_and_biases);
-    const bool differs =
-        norms || (status == GM_OK && (recorded_hash_differs(noted, "matrices", print.matrices) ||
-                                      recorded_hash_differs(noted, "rows", print.rows)));
+        status == GM_OK && (other != NULL || recorded_hash_differs(noted->root, "norms_and_biases",
+                                                                   print.norms_and_biases));
+    const bool differs = status == GM_OK && (other != NULL ? !hashes_differ(other, &print)
+                                                           : hashes_differ(noted->root, &print));
     gm_json_free(noted);
     if (!differs)
         return status;

@@ -14,6 +14,9 @@ enum gm_status gm_fingerprint_format(const struct gm_weights *base, uint32_t all
                                      char out[static GM_FINGERPRINT_CHARS],
                                      struct gm_error *err) GM_MUST_USE;
 
+/* Turns a fingerprint's text into one that says that the adapter was not trained on that base. */
+void gm_fingerprint_disown(char text[static GM_FINGERPRINT_CHARS]);
+
 /* Returns GM_INVALID if the folder `adapter` has a fingerprint that does not match the base model
    in `base_folder`. Where the user has chosen that base in place of the adapter's own, the caller
    passes `warnings`, and a mismatch is only noted there. */

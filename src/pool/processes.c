@@ -201,6 +201,7 @@ static enum gm_status worker_start(struct gm_pool_processes *p, struct gm_error 
     option_add(&command, "--join", p->line);
     option_add(&command, "--key", gm_pool_key_path(p->pool, "trusted.key", key));
     option_add(&command, "--dir", gm_pool_path(p->pool, "trusted", folder));
+    option_add(&command, "--device", "cpu");
     option_add(&command, "--priority", "normal");
     option_add(&command, "--hub", gm_pool_option(p->pool, "--hub", NULL));
     return command_start(p, &p->worker, &command, gm_pool_path(p->pool, "trusted.log", log), err);

@@ -8,7 +8,7 @@ gm_library(NAME gm_train FOLDER train
     local/checkpoint.c local/local_evaluation.c local/local_executor.c local/local_job.c local/local_memory.c
     local/local_rollouts.c local/placement.c local/refusal.c local/local_spread.c local/saver.c
     parallel/data_parallel.c parallel/evaluation.c parallel/sampling.c parallel/shard_scheduler.c parallel/shards.c
-    result/checkpoints.c result/result_folder.c
+    result/card_file.c result/checkpoints.c result/frozen_check.c result/result_folder.c
     result/file_hash.c result/model_card.c result/result_files.c result/result_finish.c result/result_rounding.c
     result/provenance.c result/provenance_files.c result/provenance_inputs.c result/result_job.c result/run_facts.c
     result/result_modelfile.c result/result_prompting.c result/result_sentencepiece.c result/result_weights.c

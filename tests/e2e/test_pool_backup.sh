@@ -54,6 +54,31 @@ pool_restore backup
 cmp backup/hosts/box.key pool/hosts/box.key || fail "a host's key is lost"
 members_work first
 
+# Links are followed, and a restore deletes none of the user's files.
+finish TERM up
+mkdir elsewhere
+for name in blobs broker.key; do
+    mv "pool/$name" elsewhere
+    ln -s "$dir/elsewhere/$name" "pool/$name"
+done
+backup linked
+cmp elsewhere/broker.key linked/broker.key || fail "a linked key is not saved"
+{ [ -n "$(ls linked/blobs)" ] && "$gradmill" broker check linked; } || fail "linked blobs are not saved"
+mv elsewhere unmounted
+refused 4 'cannot follow the link' broker backup pool linked
+rm -r pool
+mkdir -p pool/blobs
+echo mine | tee pool/blobs/notes.txt >pool/state.db
+refused 4 'did not write it' broker restore linked pool
+rm pool/state.db
+chmod -R a-w linked
+"$gradmill" broker restore linked pool >/dev/null || fail "a write-protected backup cannot be restored"
+chmod -R u+w linked
+[ -s pool/blobs/notes.txt ] || fail "the restore has deleted a file of the user's"
+[ -z "$(find pool -type d ! -perm -200)" ] || fail "the restored folders are write-protected"
+up --dir pool
+[ -s pool/blobs/notes.txt ] || fail "the broker has deleted a file of the user's"
+
 # An earlier release's backup lacks the pool's files, which its manual said to copy by hand.
 mkdir by-hand
 backup earlier
@@ -81,19 +106,22 @@ cmp backup/broker.key earlier/broker.key || fail "a new pool has replaced the sa
 
 # The ledger on another disk has newer terms than the backup, and they stay.
 rm -r pool
-up --dir pool --listen "$address" --log ledger --fee 1% --notice 0
+up --dir pool --listen "$address" --log ledger --price 5 --fee 1% --notice 0
 refused 2 'ran with --log' broker backup pool old
 "$gradmill" broker backup pool old --log ledger >/dev/null || fail "no backup with --log"
 finish TERM up
 up --dir pool --fee 2%
-until_true eval '"$gradmill" terms --broker "$address" --broker-key pool/broker.key.pub --key pool/broker.key | grep -q "2 *%"'
+fee_stands() {
+    "$gradmill" terms --json --broker "$address" --broker-key pool/broker.key.pub --key pool/broker.key |
+        grep -q '"fee_ppm":20000,.*"next":null'
+}
+until_true fee_stands
 finish TERM up
 rm -r pool
 refused 2 'ran with --log' broker restore old pool
 "$gradmill" broker restore old pool --log ledger >/dev/null || fail "no restore with --log"
 up --dir pool
-"$gradmill" terms --broker "$address" --broker-key pool/broker.key.pub --key pool/broker.key >terms.txt
-{ grep -q '2 *%' terms.txt && ! grep -q '[^0-9.]1 *%' terms.txt; } || fail "old terms are back: $(cat terms.txt)"
+fee_stands || fail "old terms are back"
 finish TERM up
 
 broker_start --open

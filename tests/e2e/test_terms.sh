@@ -35,6 +35,16 @@ job_wait
 ask fetch "$job" --out "$dir/model" >/dev/null 2>&1 || fail "no weights"
 [ "$(days_kept)" = 3 ] || fail "a job that was fetched is kept for $(days_kept) days"
 
+# A job that only generates has no fetch, since submit itself delivers its answers.
+finish TERM broker
+broker_start --log "$dir/log" --segments auto
+PYTHONPATH=$PWD/tests/cli env -C "$dir" python3 -B -c 'import tiny_chat as tiny
+tiny.model("base")
+tiny.job([{"prompt": "Fog?"}], version=3, adapter=None, train=None, objective={"name": "generate", "tokens": 4})'
+ask submit "$dir/job.json" --budget 10 --out "$dir/answers" >"$dir/answers.log" 2>&1 || fail "no answers: $(cat "$dir/answers.log")"
+job=$(ask status --json | grep '"name":"tiny"' | text_field job)
+[ "$(days_kept)" = 3 ] || fail "delivered answers are kept for $(days_kept) days"
+
 finish TERM house
 finish TERM broker
 rm -r "$dir/broker"

@@ -7,6 +7,7 @@ import shutil
 import signal
 import tarfile
 import unittest
+import unittest.mock
 
 from verbs import COMMANDS, SLOW, Verbs, files, model, must, ready_await, run, said, start, write
 
@@ -92,11 +93,21 @@ class Foreign(Verbs):
                 self.assertEqual(files(), before)
 
     def test_files_in_a_checkpoint_outlive_it(self):
-        self.out_make("adapter")
-        write("out/best/scores.jsonl", MINE)
-        must(COMMANDS["train anew"])
-        self.assertEqual(pathlib.Path("out/best.kept/scores.jsonl").read_text(), MINE)
-        self.assertNotIn("scores.jsonl", os.listdir("out/best"))
+        for name in ("scores.jsonl", "README.md", "Modelfile", "LICENSE", "tokenizer.json"):
+            self.out_make("adapter")
+            write(f"out/best/{name}", MINE)
+            must(COMMANDS["train anew"])
+            self.assertEqual(pathlib.Path(f"out/best.kept/{name}").read_text(), MINE)
+            self.assertNotEqual(files().get(f"best/{name}"), files()[f"best.kept/{name}"])
+
+    def test_a_base_s_licence_does_not_keep_a_checkpoint(self):
+        shutil.copytree("base", "licensed")
+        write("licensed/LICENSE", "Do as you like.")
+        self.out_make()
+        for _ in range(2):
+            must("train job.json --out out --overwrite --set model.base=licensed --set adapter=null")
+        self.assertIn("best/LICENSE", files())
+        self.assertFalse([name for name in files() if ".kept" in name])
 
     def test_the_best_weights_come_with_the_last(self):
         for name in ("adapter_model.safetensors", "best/adapter_model.safetensors"):
@@ -114,6 +125,24 @@ class Foreign(Verbs):
         self.assertIn("other weights", said())
         must("generate out --prompt fog --tokens 1 --base base")
         self.assertNotIn("other weights", said())
+
+    def test_another_machine_does_not_take_its_namesake_for_the_base(self):
+        for name, more in (("plain", ""), ("nf4", "--set model.quantize=nf4")):
+            shutil.rmtree("namesake", ignore_errors=True)
+            shutil.copytree("base", "namesake")
+            sets = f"--set name={name} --set model.base=namesake {more}"
+            must(f"submit job.json --workers any {sets} --wait")
+            self.out_make()
+            with unittest.mock.patch.dict(os.environ, XDG_CACHE_HOME=os.path.abspath("far")):
+                must(f"fetch {name} --out out/right")
+                must(f"fetch {name} --out out/merged --merge")
+                model("namesake", seed=2)
+                self.assertEqual(run("generate out/right --prompt fog --tokens 1"), 3)
+                self.assertEqual(run(f"fetch {name} --out out/wrong --merge"), 3)
+                self.assertIn("other weights", said())
+                must(f"fetch {name} --out out/wrong")
+                self.assertEqual(run("generate out/wrong --prompt fog --tokens 1"), 3)
+                must("generate out/wrong --prompt fog --tokens 1 --base base")
 
     def test_a_resumed_run_keeps_its_options(self):
         long = "train job.json --out out --set train.steps=100000 --set train.optimizer.lr=1e-4"

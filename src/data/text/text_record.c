@@ -39,15 +39,6 @@ static uint32_t id_at(const struct gm_buf *ids, size_t index)
 
 /* ---- texts ---- */
 
-static bool is_blank(struct gm_bytes text)
-{
-    for (size_t i = 0; i < text.size_bytes; i++) {
-        if (text.data[i] > ' ')
-            return false;
-    }
-    return true;
-}
-
 static bool begins_with(const struct gm_tokenizer *tokenizer, struct gm_bytes text, uint32_t id)
 {
     const struct gm_bytes name = gm_tokenizer_token_text(tokenizer, id);
@@ -61,7 +52,7 @@ static bool ends_with(const struct gm_tokenizer *tokenizer, const struct gm_buf 
 {
     size_t count = id_count(ids);
     while (before_blanks && count > 0 && id_at(ids, count - 1) != id &&
-           is_blank(gm_tokenizer_token_text(tokenizer, id_at(ids, count - 1))))
+           gm_record_text_is_blank(gm_tokenizer_token_text(tokenizer, id_at(ids, count - 1))))
         count--;
     return count > 0 && id_at(ids, count - 1) == id;
 }
@@ -216,25 +207,6 @@ static enum gm_status pair_answer_check(struct gm_record_reader *reader, size_t 
     return GM_OK;
 }
 
-static bool has_blank_answer(const struct gm_record_messages *messages)
-{
-    const json_t *message, *part;
-    size_t i, k;
-    json_array_foreach(messages->list, i, message)
-    {
-        const json_t *content = json_object_get(message, "content");
-        bool blank = messages->learned.data[i] != 0 && is_blank(gm_json_bytes(content)) &&
-                     json_object_get(message, "tool_calls") == NULL;
-        json_array_foreach(content, k, part)
-        {
-            blank = blank && is_blank(gm_json_bytes(json_object_get(part, "text")));
-        }
-        if (blank && is_blank(gm_json_bytes(json_object_get(message, "reasoning_content"))))
-            return true;
-    }
-    return false;
-}
-
 /* Rejects an unused reasoning field, since the chat template would teach an empty reasoning. */
 static enum gm_status reasoning_refuse(const struct gm_record_reader *reader, const json_t *record,
                                        struct gm_error *err)
@@ -278,7 +250,7 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
     GM_TRY(gm_record_arrow_artifacts_remove(variables, messages->list, !reader->options.as_released,
                                             reader->noted, err));
     GM_TRY(reasoning_refuse(reader, format->source, err));
-    reader->noted[GM_NOTE_BLANK] |= index == 0 && has_blank_answer(messages);
+    reader->noted[GM_NOTE_BLANK] |= index == 0 && gm_record_messages_have_blank_answer(messages);
     /* A completion of several messages may have turns of users and tools, which are not learned. */
     const bool follows = pair || (format->prompt != NULL && count == 1 && size > 1 &&
                                   messages->learned.data[size - 1] != 0);
@@ -400,7 +372,7 @@ static bool bypasses_template(const struct gm_record_reader *reader,
         const uint32_t id = id_at(&tokens->ids, i);
         if (gm_tokenizer_is_added(model->tokenizer, id) &&
             id != gm_tokenizer_bos_token(model->tokenizer) &&
-            !is_blank(gm_tokenizer_token_text(model->tokenizer, id)))
+            !gm_record_text_is_blank(gm_tokenizer_token_text(model->tokenizer, id)))
             return false;
     }
     return true;
@@ -441,7 +413,7 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
         format->kind == GM_RECORD_TEXT && gm_record_has_answer(format->source);
     reader->noted[GM_NOTE_BLANK] |= !asks && !format->chat && format->prompt != NULL &&
                                     reader->record.tokens.ids.size_bytes > 0 &&
-                                    is_blank(gm_json_bytes(format->answers[0]));
+                                    gm_record_text_is_blank(gm_json_bytes(format->answers[0]));
     json_object_foreach((json_t *)record, key, value)
     {
         if (gm_record_format_uses_key(format, key))

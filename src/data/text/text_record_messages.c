@@ -470,3 +470,33 @@ bool gm_record_messages_quote_turn_end(const struct gm_record_messages *messages
     }
     return false;
 }
+
+bool gm_record_text_is_blank(struct gm_bytes text)
+{
+    for (size_t i = 0; i < text.size_bytes; i++) {
+        if (text.data[i] > ' ')
+            return false;
+    }
+    return true;
+}
+
+bool gm_record_messages_have_blank_answer(const struct gm_record_messages *messages)
+{
+    const json_t *message, *part;
+    size_t i, k;
+    json_array_foreach(messages->list, i, message)
+    {
+        const json_t *content = json_object_get(message, "content");
+        bool blank = messages->learned.data[i] != 0 &&
+                     gm_record_text_is_blank(gm_json_bytes(content)) &&
+                     json_object_get(message, "tool_calls") == NULL;
+        json_array_foreach(content, k, part)
+        {
+            blank = blank && gm_record_text_is_blank(gm_json_bytes(json_object_get(part, "text")));
+        }
+        if (blank &&
+            gm_record_text_is_blank(gm_json_bytes(json_object_get(message, "reasoning_content"))))
+            return true;
+    }
+    return false;
+}

@@ -22,6 +22,9 @@ enum gm_status gm_record_messages_add(struct gm_record_messages *messages, json_
                                       const char *role, bool learns,
                                       struct gm_error *err) GM_MUST_USE;
 
+bool gm_record_text_is_blank(struct gm_bytes text);
+/* Whether a message that is learned has neither text, nor reasoning, nor a tool call. */
+bool gm_record_messages_have_blank_answer(const struct gm_record_messages *messages);
 /* Whether a user's message contains the end-of-turn token. */
 bool gm_record_messages_quote_turn_end(const struct gm_record_messages *messages);
 

@@ -8,8 +8,10 @@
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "base/text.h"
+#include "train/result/model_card.h"
 #include "train/result/provenance_files.h"
 #include "train/result/result_files.h"
+#include "train/result/result_modelfile.h"
 
 const char gm_checkpoint_note_file[] = "checkpoint.json";
 
@@ -83,20 +85,49 @@ static bool is_among(const char *const *names, const char *name)
     return *names != NULL;
 }
 
-/* What a desktop leaves in every folder that it shows is not the user's. */
+/* The record does not list licences, so the note has their size. */
+static uint64_t licence_bytes_sum(const char *folder)
+{
+    uint64_t sum = 0;
+    for (const char *const *name = gm_result_licences; *name != NULL; name++)
+        sum += gm_path_size_bytes(gm_path_make((char[GM_PATH_MAX]){0}, folder, *name));
+    return sum;
+}
+
+/* Weights go by their name, since reading them at every rotation would cost more than saving them.
+   So does everything in a checkpoint without a record. What a desktop leaves in every folder that
+   it shows is not the user's. */
+static bool file_is_ours(const char *folder, const char *name, const struct gm_provenance *record)
+{
+    if (strcmp(name, "README.md") == 0)
+        return gm_model_card_says(folder, GM_CARD_ANY);
+    if (strcmp(name, gm_modelfile_name) == 0)
+        return !gm_result_modelfile_is_users(folder);
+    if (is_among(gm_subject_names, name))
+        return record->root == NULL || gm_pattern_matches("*.safetensors", name) ||
+               gm_result_record_lists(record, folder, name);
+    return is_among(gm_result_licences, name) ||
+           gm_text_word_find("provenance.json checkpoint.json sites.csv .DS_Store Thumbs.db",
+                             name) != NULL;
+}
+
 bool gm_checkpoint_has_others(const char *out, const char *name)
 {
-    static const char usual[] =
-        "README.md provenance.json checkpoint.json sites.csv .DS_Store Thumbs.db";
     char path[GM_PATH_MAX];
     struct gm_names names;
-    bool found = false;
-    (void)gm_dir_list(gm_path_make(path, out, name), &names, NULL);
-    for (size_t i = 0; i < names.count; i++)
-        found |= !is_among(gm_subject_names, names.names[i]) &&
-                 !is_among(gm_result_licences, names.names[i]) &&
-                 gm_text_word_find(usual, names.names[i]) == NULL;
+    struct gm_provenance record;
+    struct gm_json *note = gm_json_find(gm_path_make(path, out, name), gm_checkpoint_note_file);
+    bool found = note == NULL ||
+                 licence_bytes_sum(path) !=
+                     (uint64_t)json_integer_value(json_object_get(note->root, "licence_bytes"));
+    gm_json_free(note);
+    if (gm_provenance_read(path, &record, NULL) != GM_OK)
+        record = (struct gm_provenance){.root = NULL};
+    (void)gm_dir_list(path, &names, NULL);
+    for (size_t i = 0; i < names.count && !found; i++)
+        found = !file_is_ours(path, names.names[i], &record);
     gm_names_fini(&names);
+    gm_provenance_fini(&record);
     return found;
 }
 
@@ -153,11 +184,14 @@ enum gm_status gm_checkpoints_clear(const struct gm_result_folder *folder,
 static enum gm_status note_write(const char *folder, const struct gm_hash *job, uint32_t step,
                                  float loss, float reward, struct gm_error *err)
 {
-    char text[256], number[32] = "null", more[64] = "", path[GM_PATH_MAX], hex[GM_HASH_HEX_SIZE];
+    char text[256], number[32] = "null", more[96] = "", path[GM_PATH_MAX], hex[GM_HASH_HEX_SIZE];
     if (isfinite(loss))
         (void)snprintf(number, sizeof number, "%.9g", (double)loss);
     if (isfinite(reward))
         (void)snprintf(more, sizeof more, ",\"reward_validation\":%.9g", (double)reward);
+    if (licence_bytes_sum(folder) != 0)
+        gm_text_append(more, sizeof more, ",\"licence_bytes\":%llu",
+                       (unsigned long long)licence_bytes_sum(folder));
     const int length = snprintf(text, sizeof text,
                                 "{\"gradmill_job\":\"%s\",\"step\":%u,\"loss_validation\":%s%s}\n",
                                 gm_hash_hex(hex, job), step, number, more);

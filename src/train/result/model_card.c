@@ -12,11 +12,11 @@
 #include "model/adapter.h"
 #include "model/families/exported.h"
 #include "model/pretrained.h"
+#include "train/result/card_file.h"
 #include "train/result/provenance_inputs.h"
 
-enum { CARD_MAX = 8 << 20, WORD_CHARS = 200, SEAL_CHARS = 96 };
+enum { WORD_CHARS = 200 };
 
-static const char readme[] = "README.md";
 static const char base_line[] = "- Base model: ";
 static const char revision_line[] = "- Revision of the base model: `";
 static const char merged_line[] =
@@ -59,71 +59,24 @@ GM_PRINTF(2, 3) static void card_printf(struct card *card, const char *format, .
 
 /* ---- files ---- */
 
-/* Returns the text of the folder's README.md, which the caller frees, or NULL if unreadable. */
-static char *readme_read(const char *folder)
-{
-    struct gm_buf text;
-    char *path = gm_path_join(folder, readme), *copy = NULL;
-    gm_buf_init(&text, CARD_MAX);
-    if (path != NULL && gm_path_is_file(path) && gm_file_read(path, &text, NULL) == GM_OK)
-        gm_buf_append(&text, "", 1);
-    if (text.status == GM_OK && text.size_bytes > 0 && text.data[text.size_bytes - 1] == '\0')
-        copy = gm_mem_copy_text((const char *)text.data);
-    gm_buf_fini(&text);
-    gm_mem_free(path);
-    return copy;
-}
-
 static const char *text_get(const struct gm_json *doc, const char *name)
 {
     return doc == NULL ? NULL : json_string_value(json_object_get(doc->root, name));
-}
-
-static size_t hash_footer_make(char seal[SEAL_CHARS], const void *text, size_t size_bytes)
-{
-    char hex[GM_HASH_HEX_SIZE];
-    const struct gm_hash hash = gm_blake3(text, size_bytes);
-    (void)snprintf(seal, SEAL_CHARS, "\n<!-- Written by Gradmill: %.16s -->\n",
-                   gm_hash_hex(hex, &hash));
-    return strlen(seal);
-}
-
-/* Cuts off the last line and returns true if it is the rest's hash, as in an unedited card. */
-static bool hash_footer_strip(char *text)
-{
-    char seal[SEAL_CHARS];
-    const size_t seal_size = hash_footer_make(seal, "", 0), size = text == NULL ? 0 : strlen(text);
-    if (text == NULL || size < seal_size)
-        return false;
-    hash_footer_make(seal, text, size - seal_size);
-    if (strcmp(text + size - seal_size, seal) != 0)
-        return false;
-    text[size - seal_size] = '\0';
-    return true;
 }
 
 bool gm_model_card_says(const char *folder, enum gm_card_kind kind)
 {
     const char *const lines[] = {
         [GM_CARD_ANY] = "", [GM_CARD_TUNED] = base_line, [GM_CARD_MERGED] = merged_line};
-    char *text = readme_read(folder);
-    const bool says = hash_footer_strip(text) && strstr(text, lines[kind]) != NULL;
+    char *text = gm_card_file_read(folder);
+    const bool says = gm_card_seal_strip(text) && strstr(text, lines[kind]) != NULL;
     gm_mem_free(text);
     return says;
 }
 
 static enum gm_status card_finish(struct card *card, const char *folder, struct gm_error *err)
 {
-    char seal[SEAL_CHARS], *path = gm_path_join(folder, readme), *there = readme_read(folder);
-    enum gm_status status = GM_OK;
-    gm_buf_append(&card->text, seal,
-                  hash_footer_make(seal, card->text.data, card->text.size_bytes));
-    if (path == NULL || card->text.status != GM_OK)
-        status = gm_error_set(err, GM_NO_MEMORY, "not enough memory for a model card");
-    else if (!gm_path_exists(path) || hash_footer_strip(there))
-        status = gm_file_write(path, 0644, gm_buf_view(&card->text), err);
-    gm_mem_free(there);
-    gm_mem_free(path);
+    const enum gm_status status = gm_card_file_write(folder, &card->text, err);
     gm_json_free(card->adapter);
     gm_buf_fini(&card->text);
     return status;
@@ -154,7 +107,7 @@ static void base_details_set(struct card *card, const char *name, const char *fo
     safe_text_copy(card->base, card->published ? model.name : gm_path_last_part(name));
     if (card->published && (folder != NULL || strchr(name, '@') != NULL))
         safe_text_copy(card->revision, folder != NULL ? gm_path_last_part(folder) : model.revision);
-    char *text = folder == NULL ? NULL : readme_read(folder);
+    char *text = folder == NULL ? NULL : gm_card_file_read(folder);
     metadata_find(text, "\nlicense:", card->license);
     metadata_find(text, "\nlicense_name:", card->license_name);
     gm_mem_free(text);
@@ -263,7 +216,7 @@ char *gm_model_card_job_format(const struct gm_job *job)
 json_t *gm_model_card_job_read(const char *folder)
 {
     static const char fence[] = "\n```json\n";
-    char *text = readme_read(folder);
+    char *text = gm_card_file_read(folder);
     const char *at = text != NULL ? strstr(text, training_heading) : NULL;
     at = at != NULL ? strstr(at, fence) : NULL;
     json_t *job = at != NULL ? json_loads(at + strlen(fence), JSON_DISABLE_EOF_CHECK, NULL) : NULL;
@@ -273,7 +226,7 @@ json_t *gm_model_card_job_read(const char *folder)
 
 const char *gm_model_card_revision_read(const char *folder, char out[static GM_HUB_REVISION_SIZE])
 {
-    char *text = readme_read(folder);
+    char *text = gm_card_file_read(folder);
     const char *at = text != NULL ? strstr(text, revision_line) : NULL;
     at = at != NULL ? at + strlen(revision_line) : "";
     (void)snprintf(out, GM_HUB_REVISION_SIZE, "%.*s", (int)strcspn(at, "`"), at);
@@ -484,7 +437,7 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
     const char *type = text_get(config, "model_type");
     card.language = card.adapter != NULL || (type != NULL && strstr(type, "gradmill-") != type);
     card.graph = config != NULL && gm_exported_is_config(config->root) ? config->root : NULL;
-    gm_buf_init(&card.text, CARD_MAX);
+    gm_buf_init(&card.text, GM_CARD_BYTES_MAX);
     safe_text_copy(card.name, run->name);
     if (run->job != NULL && run->job->base != NULL)
         base_details_set(&card, run->job->model.base, run->job->base, run->job->base_pulled);
@@ -557,7 +510,7 @@ static const char *contradiction_find(const char *text, const struct gm_provenan
 
 const char *gm_model_card_contradiction(const char *folder, const struct gm_provenance *record)
 {
-    char *text = record->figures != NULL ? readme_read(folder) : NULL;
+    char *text = record->figures != NULL ? gm_card_file_read(folder) : NULL;
     const char *claim = text != NULL ? contradiction_find(text, record) : NULL;
     json_t *job = record->job != NULL ? gm_model_card_job_read(folder) : NULL;
     if (claim == NULL && json_object_get(job, "data") != NULL && !json_equal(job, record->job))
@@ -589,7 +542,7 @@ enum gm_status gm_model_card_write_merged(const char *folder, const char *name, 
 {
     struct card card = {.adapter = gm_json_find(adapter, gm_adapter_config_file), .language = true};
     card.merged = card.adapter != NULL; /* Without an adapter, only a vision tower was added. */
-    gm_buf_init(&card.text, CARD_MAX);
+    gm_buf_init(&card.text, GM_CARD_BYTES_MAX);
     safe_text_copy(card.name, name);
     base_find(&card, adapter, base);
     summary_put(&card, record);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "model/adapter_ends.h"
 #include "model/fingerprint.h"
+#include "train/result/frozen_check.h"
 #include "train/result/provenance_files.h"
 #include "train/result/provenance_inputs.h"
 #include "train/result/result_files.h"
@@ -370,18 +371,25 @@ static const char *trained_base_find(const char *folder, const json_t *origin,
     return here ? out : NULL;
 }
 
-/* The fingerprint from the job's start goes first, since the base may have changed by now. */
+/* The fingerprint from the job's start goes first, since the base may have changed by now. Without
+   it, the recipe decides whether the base on this machine is the right one. */
 static enum gm_status fingerprint_write(const char *folder, const struct gm_run_facts *run,
-                                        const struct gm_pretrained *model, struct gm_error *err)
+                                        struct gm_pretrained *model, struct gm_error *err)
 {
     char path[GM_PATH_MAX], now[GM_FINGERPRINT_CHARS];
     const char *text = json_string_value(json_object_get(run->origin, "base_fingerprint"));
     if (text == NULL && model->weights == NULL)
         return GM_OK;
-    if (text == NULL)
-        GM_TRY(gm_fingerprint_format(
-            model->weights, run->job != NULL ? run->job->allowed : GM_CHECKS_ALL, now, err));
-    text = text != NULL ? text : now;
+    if (text == NULL) {
+        const bool is_other = run->recipe != NULL && !gm_frozen_tensors_match(run->recipe, model);
+        const uint32_t allowed = run->job != NULL ? run->job->allowed
+                                 : is_other       ? 0
+                                                  : GM_CHECKS_ALL;
+        GM_TRY(gm_fingerprint_format(model->weights, allowed, now, err));
+        text = now;
+        if (is_other)
+            gm_fingerprint_disown(now);
+    }
     return gm_file_write(gm_path_make(path, folder, gm_fingerprint_file), 0644,
                          (struct gm_bytes){(const uint8_t *)text, strlen(text)}, err);
 }

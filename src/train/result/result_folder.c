@@ -48,7 +48,8 @@ static bool digest_find(const char *folder, const char *name, char hex[static GM
            gm_file_digest(path, &digest, NULL) == GM_OK && gm_hash_hex(hex, &digest.hash) != NULL;
 }
 
-static bool record_lists(const struct gm_provenance *record, const char *folder, const char *name)
+bool gm_result_record_lists(const struct gm_provenance *record, const char *folder,
+                            const char *name)
 {
     char hex[GM_HASH_HEX_SIZE];
     const char *listed = gm_subject_file_digest(record->files, name);
@@ -118,7 +119,7 @@ static bool is_of_earlier(const struct earlier *earlier, const char *name)
         return earlier->record.root != NULL;
     return is_weights(name) && folder->knows_weights
                ? gm_subject_file_digest(earlier->record.files, name) != NULL
-               : record_lists(&earlier->record, folder->out, name);
+               : gm_result_record_lists(&earlier->record, folder->out, name);
 }
 
 /* What remains of a result whose weights were taken away is in nobody's way. */
@@ -266,7 +267,7 @@ static void fresh_remove(const struct gm_result_folder *folder)
     if (gm_provenance_read(folder->fresh, &record, NULL) == GM_OK) {
         for (const char *const *name = gm_subject_names; *name != NULL; name++) {
             if (!gm_pretrained_has(folder->fresh, *name) &&
-                record_lists(&record, folder->out, *name))
+                gm_result_record_lists(&record, folder->out, *name))
                 gm_path_discard(gm_path_make(path, folder->out, *name));
         }
         if (!gm_pretrained_has(folder->fresh, readme) && !has_users_card(folder->out))

@@ -62,4 +62,9 @@ const char *gm_result_download_path(const struct gm_result_folder *folder, const
 /* Returns whether the folder has a result of ours, also from before there was provenance.json. */
 bool gm_result_is_in(const char *out);
 
+struct gm_provenance;
+/* Returns whether the folder's file `name` has the digest that the record lists for it. */
+bool gm_result_record_lists(const struct gm_provenance *record, const char *folder,
+                            const char *name);
+
 #endif

@@ -23,6 +23,7 @@ struct gm_run_facts {
     struct gm_best best;
     const struct gm_reward_history *rewards; /* GRPO's rewards; NULL if unknown */
     const char *rewards_folder;              /* the folder with rollouts.jsonl, or NULL */
+    const struct gm_recipe *recipe;          /* NULL unless the weights come from a broker */
     const struct gm_recipe *federated;       /* the recipe of a federated job; otherwise NULL */
     bool merge, half; /* whether to merge the adapter, and to round to bf16 */
 

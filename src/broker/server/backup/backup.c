@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/own/own.h"
 #include "broker/server/backup/backup.h"
 #include "broker/server/backup/pool_files.h"
 #include "broker/server/backup/snapshot.h"
@@ -282,7 +283,6 @@ static enum gm_status state_restore(struct gm_store *state, struct gm_backup *ke
     GM_TRY(gm_link_tree_path_add(&tree, keep->backup, keep->folder, "blobs", err));
     GM_TRY(gm_link_tree_path_add(&tree, keep->backup, keep->folder, "fraud", err));
     GM_TRY(log_restore(&tree, keep, err));
-    gm_link_tree_prune(keep->backup, keep->folder, "blobs");
     keep->file_count = tree.file_count;
     keep->size_bytes = tree.size_bytes;
     GM_TRY(state_database_copy(state, keep->folder, keep->stop, err));
@@ -319,8 +319,14 @@ static enum gm_status backup_open(const struct gm_backup *keep, struct gm_store 
 
 enum gm_status gm_broker_restore(struct gm_backup *keep, struct gm_error *err)
 {
+    /* A damaged database can begin with anything, but its broker has left a lock beside it. */
+    static const struct gm_own files[] = {{"state.db", .beside = "state.db.lock"},
+                                          {"state.db", .beside = "fraud"},
+                                          {"state.db.damaged", .beside = "state.db.lock"},
+                                          {.name = NULL}};
     struct gm_store *state = NULL;
     struct gm_file *lock = NULL;
+    GM_TRY(gm_own_check(keep->folder, files, NULL, err));
     GM_TRY(log_expect(keep, keep->backup, err));
     GM_TRY(backup_open(keep, &state, err));
     enum gm_status status = gm_dir_make(keep->folder, 0700, err);

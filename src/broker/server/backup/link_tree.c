@@ -19,6 +19,21 @@ static bool path_pair_make(struct pair *pair, const char *from, const char *to, 
     return pair->from != NULL && pair->to != NULL;
 }
 
+/* Follows a symbolic link in the source, since a hard link would name the link itself. One that
+   leads nowhere is an error, as it may stand for a disk that is not mounted. */
+static enum gm_status source_follow(struct pair *pair, struct gm_file_info *info,
+                                    struct gm_error *err)
+{
+    char real[GM_PATH_MAX];
+    if (info->kind == GM_KIND_FILE || info->kind == GM_KIND_FOLDER)
+        return GM_OK;
+    GM_TRY(gm_error_reword(err, gm_path_resolve(pair->from, real, err), pair->from,
+                           "cannot follow the link"));
+    gm_mem_free(pair->from);
+    pair->from = gm_mem_copy_text(real);
+    return pair->from != NULL ? gm_path_info(real, info, err) : gm_error_no_memory(err);
+}
+
 static void path_pair_fini(struct pair *pair)
 {
     gm_mem_free(pair->from);
@@ -125,7 +140,7 @@ static enum gm_status folder_add(struct gm_link_tree *tree, const struct pair *p
 {
     struct gm_names entries;
     const uint64_t before = tree->file_count;
-    GM_TRY(gm_dir_make(pair->to, mode & 0777, err));
+    GM_TRY(gm_dir_make(pair->to, (mode & 0777) | 0700, err));
     GM_TRY(gm_dir_list(pair->from, &entries, err));
     enum gm_status status = stop_check(tree, err);
     for (size_t i = 0; i < entries.count && status == GM_OK; i++) {
@@ -153,9 +168,9 @@ enum gm_status gm_link_tree_path_add(struct gm_link_tree *tree, const char *from
         status = gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", from);
     else if (gm_path_link_info(pair.from, &info, NULL) != GM_OK)
         tree->missed = true;
-    else if (info.kind == GM_KIND_FOLDER)
+    else if ((status = source_follow(&pair, &info, err)) == GM_OK && info.kind == GM_KIND_FOLDER)
         status = folder_add(tree, &pair, info.mode, err);
-    else if (info.kind == GM_KIND_FILE)
+    else if (status == GM_OK && info.kind == GM_KIND_FILE)
         status = file_add(tree, &pair, &info, err);
     path_pair_fini(&pair);
     return status;

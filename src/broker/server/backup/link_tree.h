@@ -20,8 +20,8 @@ struct gm_link_tree {
 };
 
 /* Copies FROM/NAME, a file or a whole folder, to TO/NAME, adding only the files that are not there
-   yet, each atomically. Source files that are missing or still being written are skipped. Returns
-   GM_CANCELLED if it was stopped. */
+   yet, each atomically. Symbolic links are followed. Source files that are missing or still being
+   written are skipped. Returns GM_CANCELLED if it was stopped. */
 enum gm_status gm_link_tree_path_add(struct gm_link_tree *tree, const char *from, const char *to,
                                      const char *name, struct gm_error *err) GM_MUST_USE;
 /* Copies the single file FROM/NAME to TO/NAME, replacing any that is there. */
