@@ -38,7 +38,8 @@ exact() {
 plain 0 3 status --key broker.key
 plain 6 4 status $job --wait --key broker.key
 plain 0 1 offers --key broker.key
-plain 0 4 account --key broker.key
+plain 0 7 account --key broker.key
+plain 0 2 account --csv --key broker.key
 plain 0 1 verify $job --key broker.key
 plain 0 1 verify entry.cose
 plain 7 1 cancel $job --key broker.key

@@ -37,19 +37,22 @@ until is "D('0$(balance a due)') >= 2 and D('0$(balance b due)') >= 2"; do
     job_wait
 done
 operate status >status.txt
-grep -q "^$(key_hex a) .* desk-1 " status.txt && grep -q ' job  by vision' status.txt || fail "no names: $(cat status.txt)"
+grep -q "^$(key_hex a) .* desk-1 " status.txt || fail "no worker's name: $(cat status.txt)"
+grep -q ' job  by vision' status.txt || fail "no owner: $(cat status.txt)"
 for name in a b house; do finish TERM $name; done
 operate members remove @home >/dev/null 2>&1
 for who in @home "$(key_hex b | cut -c 1-16)"; do
     operate account "$who" | grep -q "$(key_hex b)" || fail "the removed member $who is not found"
 done
 operate account >operator.txt
-grep -q '^  fee  *[0-9]' operator.txt && ! grep -q 'earned in all' operator.txt || fail "$(cat operator.txt)"
+grep -q '^  fee  *[0-9]' operator.txt || fail "the operator's fees are not summed up"
+! grep -q 'earned in all' operator.txt || fail "$(cat operator.txt)"
 ! ask account --all >/dev/null 2>&1 || fail "a buyer sees all accounts"
 
 operate account --all --csv >pay.csv || fail "no list"
 due_a=$(balance a due) due_b=$(balance b due)
-[ "$(wc -l <pay.csv)" -eq 3 ] && grep -q ",'@home," pay.csv || fail "the list is $(cat pay.csv)"
+[ "$(wc -l <pay.csv)" -eq 3 ] || fail "the list is $(cat pay.csv)"
+grep -q ",'@home," pay.csv || fail "a name can be a formula"
 is "0 <= D('$(balance a free)') - 5000 - D('$(sed -n 's/.*,desk-1,\([0-9.]*\),.*/\1/p' pay.csv)') < D('0.01')" ||
     fail "the list does not have just the earnings: $(cat pay.csv)"
 say "ok: the list has earnings, without bought credits"

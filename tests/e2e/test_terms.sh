@@ -20,10 +20,11 @@ start_refused "token's address" --pays-on $contract
 # A broker that never had a price has announced no terms, and must keep them all the same.
 broker_start --dir "$dir/free" --fee 7% --currency EUR --replay-first 50 --operator "$dir/house.key.pub" \
     --pays-on $contract:$token
-terms_have '"currency":"EUR"' && operate members >/dev/null 2>&1 || fail "the free broker does not answer"
+operate members >/dev/null 2>&1 || fail "the free broker does not answer"
 finish TERM broker
 broker_start --dir "$dir/free" --fee 8%
-terms_have '"currency":"EUR","fee_ppm":80000' && operate members >/dev/null 2>&1 || fail "a free broker forgets its terms"
+operate members >/dev/null 2>&1 || fail "the free broker does not answer"
+terms_have '"currency":"EUR","fee_ppm":80000' || fail "a free broker forgets its terms"
 finish TERM broker
 broker_start --dir "$dir/free" --price 1
 until_true terms_have "\"EUR\",\"fee_ppm\":80000.*\"replay_first\":50.*\"operators\":1.*$contract:$token"

@@ -99,8 +99,13 @@ bool gm_faults_payment_try(struct gm_faults *faults, const struct gm_key *key, u
     command->message.credit.earnings = 1;
     for (int attempt = 0; attempt < 2; attempt++) {
         command_try(faults, command);
-        if (command->booked != 0 && gm_faults_random_below(faults, 4) == 0)
-            gm_faults_broker_start(faults);
+        if (command->booked == 0 || gm_faults_random_below(faults, 4) != 0)
+            continue;
+        gm_faults_broker_start(faults);
+        /* The first tick announces the terms that the start may have changed. */
+        GM_SIM_MUST(faults->sim,
+                    gm_simulate_broker_event_handle(
+                        faults->at, &(struct gm_broker_event){.kind = GM_BROKER_TICK}, &err));
     }
     command->pending = false;
     return command->booked != 0;

@@ -109,13 +109,13 @@ static void balance_print(struct statement *statement, const gradmill_record *ac
     if (statement->csv != NULL)
         return;
     (void)printf("%s\n", gradmill_record_text(account, "key"));
-    if (gm_field_is_true(account, "operator")) {
+    if (gm_field_is_true(account, "operator"))
         (void)printf("  %s available in the operator's account\n", GM_FIELD_MONEY(account, "free"));
-        return;
-    }
-    gm_plain_print(stdout, "  %s %s available, %s in escrow, %s earned in all\n",
-                   gradmill_record_text(account, "free"), statement->currency,
-                   gradmill_record_text(account, "held"), gradmill_record_text(account, "earned"));
+    else
+        gm_plain_print(stdout, "  %s %s available, %s in escrow, %s earned in all\n",
+                       gradmill_record_text(account, "free"), statement->currency,
+                       gradmill_record_text(account, "held"),
+                       gradmill_record_text(account, "earned"));
     if (gm_field_nano(account, "earned") != 0)
         gm_earnings_rows_emit(json_object_get(account->object, "earnings"), earnings_row_print,
                               NULL);

@@ -217,6 +217,8 @@ def test_a_buyer_joins_reads_the_terms_and_finds_a_deposit(market, monkeypatch, 
     with gradmill.Broker() as remembered:
         terms = remembered.terms()
         (entry,) = remembered.ledger(keep=tmp_path / "entries")
+        statement = remembered.statement("2000-01")
+    assert (statement["opening"], statement["sums"], statement["to"]) == ("0", {"credit": "2.5"}, None)
     assert (terms["price"], terms["next"]) == ("1", None)
     assert terms["rules"]["escrow_days"] > 0
     assert (entry["kind"], entry["credits"]) == ("credit", "2.5")
