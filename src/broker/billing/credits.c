@@ -38,7 +38,11 @@ enum gm_status gm_broker_terms_ask(struct gm_broker *broker)
                                         .fee_ppm = broker->config.fee_ppm,
                                         .currency = {(const uint8_t *)currency, strlen(currency)},
                                         .partition = gm_broker_partition_with_room(broker),
-                                        .open = !broker->roster.closed};
+                                        .open = !broker->roster.closed,
+                                        .message = broker->config.message,
+                                        .contact = broker->config.contact,
+                                        .version = broker->config.version,
+                                        .version_url = broker->config.version_url};
     if (broker->config.credits_help != NULL)
         reply.terms.help = gm_message_text(broker->config.credits_help);
     GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&broker->ledger.book.terms),
@@ -53,9 +57,15 @@ enum gm_status gm_broker_terms_ask(struct gm_broker *broker)
 enum gm_status gm_broker_credits_lack(struct gm_broker *broker, const struct gm_key_public *key,
                                       uint64_t there_nano, uint64_t wanted_nano)
 {
+    const struct gm_message *message = broker->event->message;
+    /* Another partition may send bought credits, so only all of them are sure to hold the
+       earnings. */
+    const uint64_t asked_nano = message->type == GM_MESSAGE_CREDIT && message->credit.earnings != 0
+                                    ? GM_BROKER_CREDITS_MAX_NANO
+                                    : wanted_nano - there_nano;
     bool coming = false;
     if (key != NULL && broker->config.partition_count > 1)
-        GM_TRY(gm_broker_remote_credits_request(broker, key, wanted_nano - there_nano, &coming));
+        GM_TRY(gm_broker_remote_credits_request(broker, key, asked_nano, &coming));
     if (coming)
         return gm_broker_out_error(broker->out, broker->event->handle, GM_BUSY, GATHER_LOOK_MS,
                                    "the credits are being transferred from another broker");
@@ -83,7 +93,8 @@ enum gm_status gm_broker_credit(struct gm_broker *broker, const struct gm_msg_cr
     memcpy(key.bytes, credit->key, GM_KEY_BYTES);
     const struct gm_account outside = gm_account_make(GM_ACCOUNT_OUTSIDE, NULL);
     const struct gm_account account = gm_broker_account_free(broker, &key);
-    const uint64_t there = gm_broker_balance(broker, account);
+    const uint64_t there = credit->earnings != 0 ? gm_broker_unpaid_nano(broker, &key)
+                                                 : gm_broker_balance(broker, account);
     bool answered;
     if (!is_operator(broker))
         return gm_broker_refuse(
