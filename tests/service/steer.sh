@@ -97,6 +97,7 @@ start stopped service set --device cpu --threads 1 --memory 64MiB --test-for 1h
 until_true grep -q 'under full load' stopped.log
 kill -TERM "$(pid_of stopped)"
 wait "$(pid_of stopped)" && fail "a stopped installation has succeeded"
+rm stopped.pid
 mv stopped.log said.log
 is_as_before
 
@@ -151,9 +152,9 @@ run 0 top
 for rows in 12 24; do
     python3 "$service_tools/screen.py" $rows "$gradmill" top >said.log || fail "q does not end top"
     [ "$(wc -l <said.log)" -lt $rows ] || fail "top overflows $rows lines: $(cat said.log)"
-    said '^state .*new terms.* 24 h .*balance .*slot 0 cuda'
+    said '^state .*new terms.* 24 h .*balance '
 done
-said 'recommends.*Payday'
+said 'recommends.*Payday.*slot 0 cuda'
 
 # ---- A removed member's worker says why it has ended, and --reset drops the limits. ----
 
