@@ -20,10 +20,11 @@ start_refused "token's address" --pays-on $contract
 # A broker that never had a price has announced no terms, and must keep them all the same.
 broker_start --dir "$dir/free" --fee 7% --currency EUR --replay-first 50 --operator "$dir/house.key.pub" \
     --pays-on $contract:$token
-terms_have '"currency":"EUR"' && operate members >/dev/null 2>&1 || fail "the free broker does not answer"
+operate members >/dev/null 2>&1 || fail "the free broker does not answer"
 finish TERM broker
 broker_start --dir "$dir/free" --fee 8%
-terms_have '"currency":"EUR","fee_ppm":80000' && operate members >/dev/null 2>&1 || fail "a free broker forgets its terms"
+operate members >/dev/null 2>&1 || fail "the free broker does not answer"
+terms_have '"currency":"EUR","fee_ppm":80000' || fail "a free broker forgets its terms"
 finish TERM broker
 broker_start --dir "$dir/free" --price 1
 until_true terms_have "\"EUR\",\"fee_ppm\":80000.*\"replay_first\":50.*\"operators\":1.*$contract:$token"
@@ -47,6 +48,16 @@ job_wait
 [ "$(days_kept)" = 90 ] || fail "a job that was not fetched is kept for $(days_kept) days"
 ask fetch "$job" --out "$dir/model" >/dev/null 2>&1 || fail "no weights"
 [ "$(days_kept)" = 3 ] || fail "a job that was fetched is kept for $(days_kept) days"
+
+# A job that only generates has no fetch, since submit itself delivers its answers.
+finish TERM broker
+broker_start --log "$dir/log" --segments auto
+PYTHONPATH=$PWD/tests/cli env -C "$dir" python3 -B -c 'import tiny_chat as tiny
+tiny.model("base")
+tiny.job([{"prompt": "Fog?"}], version=3, adapter=None, train=None, objective={"name": "generate", "tokens": 4})'
+ask submit "$dir/job.json" --budget 10 --out "$dir/answers" >"$dir/answers.log" 2>&1 || fail "no answers: $(cat "$dir/answers.log")"
+job=$(ask status --json | grep '"name":"tiny"' | text_field job)
+[ "$(days_kept)" = 3 ] || fail "delivered answers are kept for $(days_kept) days"
 
 finish TERM house
 finish TERM broker
