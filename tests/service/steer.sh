@@ -147,7 +147,7 @@ done
 # ---- `top` fits its window, and keeps what matters. ----
 
 until_true state_is idle
-run 0 top
+until_true shows top 'balance'
 [ "$(wc -l <said.log)" -gt 23 ] || fail "this status would fit anyway"
 for rows in 12 24; do
     python3 "$service_tools/screen.py" $rows "$gradmill" top >said.log || fail "q does not end top"
