@@ -1,5 +1,5 @@
-# Builds a tag's files as artifacts of the run, and publishes nothing. actionlint accepts this workflow, but it
-# has not run on GitHub.
+# Builds a tag's files, and attaches the packages to a draft release, which a person publishes. actionlint accepts
+# this workflow, but it has not run on GitHub.
 name: release
 on:
   push:
@@ -23,6 +23,23 @@ jobs:
           name: ${{ matrix.verb }}
           path: dist/
           if-no-files-found: error
+  draft:
+    needs: packages
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v6
+        with:
+          pattern: "{dist,wheel,windows}"
+          merge-multiple: true
+          path: dist/
+      - run: ./run draft "$GITHUB_REF_NAME"
+        env:
+          GH_TOKEN: ${{ github.token }}
   image:
     runs-on: ubuntu-24.04
     steps:

@@ -6,7 +6,7 @@
 It prints one line, with the median tokens/s of the steps. Both train a LoRA of rank 16 on all
 linear layers of an NF4 base, with matmuls in bf16, on 2 sequences of 2,048 tokens per step, which
 is the size in torchtune's published benchmark. PEFT uses gradient checkpointing, as its QLoRA
-recipe does. The model is 16 GB, and is downloaded unless --model names a folder. With --device cpu
+recipe does, and fp16 on a card without bf16. The model is 16 GB, and is downloaded unless --model names a folder. With --device cpu
 and a tiny model, the whole procedure can be tried without a GPU.
 """
 import argparse
@@ -28,10 +28,12 @@ def peft_steps(args: argparse.Namespace) -> None:
     import torch
     import transformers
 
+    emulates = args.device != "cpu" and not torch.cuda.is_bf16_supported(including_emulation=False)
+    half = torch.float16 if emulates else torch.bfloat16
     nf4 = transformers.BitsAndBytesConfig(
-        load_in_4bit=True, bnb_4bit_quant_type="nf4", bnb_4bit_compute_dtype=torch.bfloat16)
+        load_in_4bit=True, bnb_4bit_quant_type="nf4", bnb_4bit_compute_dtype=half)
     base = transformers.AutoModelForCausalLM.from_pretrained(
-        args.model, dtype=torch.bfloat16, quantization_config=nf4, device_map={"": args.device})
+        args.model, dtype=half, quantization_config=nf4, device_map={"": args.device})
     base.gradient_checkpointing_enable({"use_reentrant": False})
     rank = ADAPTER["RANK"]
     config = peft.LoraConfig(r=rank, lora_alpha=2 * rank, target_modules="all-linear", task_type="CAUSAL_LM")
@@ -40,7 +42,7 @@ def peft_steps(args: argparse.Namespace) -> None:
     ids = torch.randint(0, base.config.vocab_size, (args.batch, args.seq), device=args.device)
     while True:
         optimizer.zero_grad(set_to_none=True)
-        with torch.autocast(ids.device.type, dtype=torch.bfloat16):
+        with torch.autocast(ids.device.type, dtype=half):
             loss = adapted(input_ids=ids, labels=ids, use_cache=False).loss
         loss.backward()
         optimizer.step()

@@ -17,6 +17,7 @@
 #include "cli/secrets.h"
 #include "cli/verb.h"
 #include "message/protocol.h"
+#include "service/setup.h"
 
 static const struct gm_verb *const verbs[] = {
 #define GM_VERB_GROUP(heading)
@@ -175,6 +176,8 @@ int main(int argc, char **argv)
         return gm_status_exit_code(err.status);
     }
     gm_write_signals_ignore();
+    if (argc < 2 && gm_setup_double_click_answer())
+        return 0;
     if (argc < 2) {
         first_screen_print(stderr);
         return gm_status_exit_code(GM_USAGE);

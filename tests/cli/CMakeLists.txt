@@ -37,7 +37,13 @@ gm_script_test(NAME cli_report_opencl SCRIPT report_opencl.sh ARGS $<TARGET_FILE
 if(TEST cli_report_opencl) # the report ends after ten minutes, so it needs the cores to itself
   set_tests_properties(cli_report_opencl PROPERTIES RUN_SERIAL ON)
 endif()
+gm_script_test(NAME cli_gpu_proof_opencl SCRIPT gpu_proof.sh ARGS $<TARGET_FILE:gradmill> opencl LABELS all devices)
+gm_script_test(NAME cli_gpu_proof_speed SCRIPT gpu_proof.sh ARGS $<TARGET_FILE:gradmill> speed LABELS all peers)
+gm_script_test(NAME cli_gpu_proof_pins SCRIPT gpu_proof_pins.sh ARGS $<TARGET_FILE:gradmill> LABELS all peers)
+gm_script_test(NAME cli_modal_launcher SCRIPT modal_launcher.sh LABELS all peers)
 if(TARGET fake_cuda)
+  gm_script_test(NAME cli_gpu_proof_cuda SCRIPT gpu_proof.sh
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
   gm_script_test(NAME cli_devices_cuda SCRIPT devices_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
   gm_script_test(NAME cli_busy_card SCRIPT busy_card.sh

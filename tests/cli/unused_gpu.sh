@@ -23,6 +23,8 @@ each_says() { # PATTERN OPTION...
 }
 
 each_says 'cuda:0, .* stays idle: --device cuda:0 uses it (.*CPU.*)' --threads 1
+expect 0 'stays idle' demo --steps 4 --workers 1
+tr -s ' \n' ' ' <said.txt | grep -qF "$gradmill demo --device cuda:0 uses it" || fail "the demo names no command for the card"
 
 export GM_FAKE_CUDA_INIT_CODE=803
 each_says 'the driver does not start: CUDA_ERROR_SYSTEM_DRIVER_MISMATCH'

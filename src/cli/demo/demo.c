@@ -100,13 +100,43 @@ static enum gm_status events_play(struct story *story, struct gm_error *err)
     return GM_OK;
 }
 
+/* An honest worker ends by itself if its device cannot be used, or has computed wrong bits. */
+static enum gm_status workers_check(struct story *story, struct gm_error *err)
+{
+    struct gm_demo *demo = &story->demo;
+    if (story->act == ACT_KILL || story->act == ACT_LIE)
+        return GM_OK;
+    if (!gm_child_runs(&demo->house.child))
+        return gm_error_set(err, GM_PEER, "the trusted worker has ended");
+    for (uint64_t i = story->act == ACT_SECOND_HALF; i < demo->worker_count; i++) {
+        const struct gm_demo_worker *worker = &demo->workers[i];
+        if (!gm_child_runs(&demo->workers[i].child))
+            return gm_error_set(err, GM_PEER, "%s has ended on %s; %s.log says why", worker->name,
+                                demo->device, worker->name);
+    }
+    return GM_OK;
+}
+
+/* A GPU takes a while to start, in which the trusted worker could compute the job alone. */
+static enum gm_status workers_await(struct story *story, const struct gm_job_source *source,
+                                    const struct gm_market_budget *budget,
+                                    struct gm_market_quote *quoted, struct gm_error *err)
+{
+    for (;; gm_clock_wait_ms(10 * POLL_MS)) {
+        GM_TRY(gm_market_quote_job(&story->demo.market, source, budget, quoted, err));
+        if (quoted->device_count > story->demo.worker_count)
+            return GM_OK;
+        GM_TRY(workers_check(story, err));
+        if (atomic_load(&story->stop.asked))
+            return gm_error_set(err, GM_CANCELLED, "stopped");
+    }
+}
+
 static enum gm_status job_watch(struct story *story, struct gm_error *err)
 {
     struct gm_market *market = &story->demo.market;
     for (;; gm_clock_wait_ms(POLL_MS)) {
-        if (story->act != ACT_KILL && story->act != ACT_LIE &&
-            !gm_child_runs(&story->demo.house.child))
-            return gm_error_set(err, GM_PEER, "the trusted worker has ended");
+        GM_TRY(workers_check(story, err));
         GM_TRY(gm_job_view_get(market, story->job, &story->view, err));
         const struct gm_job_view *view = &story->view;
         struct gm_progress_figures figures = {
@@ -153,7 +183,7 @@ static enum gm_status alone_run(struct story *story, struct gm_error *err)
     GM_TRY(gm_demo_path(&story->demo, "alone", NULL, out, err));
     GM_TRY(gm_demo_path(&story->demo, "alone.log", NULL, log, err));
     GM_TRY(gm_demo_path(&story->demo, "alone", "model.safetensors", model, err));
-    const char *const args[] = {"train", job, "--out", out, NULL};
+    const char *const args[] = {"train", job, "--device", "cpu", "--out", out, NULL};
     GM_TRY(verb_run(story, args, log, err));
     return gm_file_hash(model, &story->alone_params, err);
 }
@@ -207,15 +237,20 @@ static void fact_tell(const char *name, const char *format, ...)
 }
 
 /* By the verdicts that the broker signed for it. Those of the house are taken as they are. */
+static struct gm_tally_work work_sum(const struct story *story, const struct gm_demo_worker *worker)
+{
+    char path[GM_DEMO_PATH_MAX];
+    return gm_demo_path(&story->demo, worker->name, NULL, path, NULL) == GM_OK
+               ? gm_tally_receipts_sum(path, &worker->key, &story->demo.broker_key)
+               : (struct gm_tally_work){0};
+}
+
 static void worker_tell(const struct story *story, const struct gm_demo_worker *worker,
                         const char *more)
 {
-    char path[GM_DEMO_PATH_MAX];
     char operations[GM_TEXT_SIZE_CHARS], credits[GM_TEXT_CREDITS_CHARS];
-    struct gm_tally_work earned = {0};
+    struct gm_tally_work earned = work_sum(story, worker);
     bool house = worker == &story->demo.house;
-    if (gm_demo_path(&story->demo, worker->name, NULL, path, NULL) == GM_OK)
-        earned = gm_tally_receipts_sum(path, &worker->key, &story->demo.broker_key);
     if (house)
         fact_tell(worker->name, "%llu task%s done, %s operations%s",
                   (unsigned long long)earned.accepted, gm_text_s(earned.accepted),
@@ -266,6 +301,10 @@ static void end_tell(const struct story *story)
     char proof[GM_DEMO_PATH_MAX];
     const char *folder = story->demo.folder;
     const char *program = story->program;
+    if (strcmp(story->demo.device, "cpu") != 0)
+        fact_tell("devices",
+                  "the workers and the liar on %s; the house and the run alone on the CPU",
+                  story->demo.device);
     fact_tell("market", "%s", gm_hash_hex(hex, &story->market_params));
     fact_tell("alone", "%s", gm_hash_hex(hex, &story->alone_params));
     gm_screen_say(stdout, 0,
@@ -296,6 +335,10 @@ static void end_print_json(const struct story *story)
     (void)printf(",\"reissued\":%llu,\"rejected\":%llu,\"rewinds\":%llu,\"liar_banned\":true",
                  (unsigned long long)story->view.reissued, (unsigned long long)story->view.rejected,
                  (unsigned long long)story->view.rewinds);
+    uint64_t accepted = 0;
+    for (uint64_t i = 0; i < story->demo.worker_count; i++)
+        accepted += work_sum(story, &story->demo.workers[i]).accepted;
+    (void)printf(",\"tasks_accepted\":%llu", (unsigned long long)accepted);
     gm_figure_print_text("folder", story->demo.folder);
     (void)printf(",\"seconds\":%.1f}\n",
                  (double)(gm_clock_monotonic_ns() - story->start_ns) * 1e-9);
@@ -320,7 +363,7 @@ static enum gm_status market_tell(struct story *story, struct gm_error *err)
         (void)snprintf(text, sizeof text, "status page at %s", story->demo.page);
         tell(story, text);
     }
-    GM_TRY(gm_market_quote_job(&story->demo.market, &source, &budget, &quoted, err));
+    GM_TRY(workers_await(story, &source, &budget, &quoted, err));
     budget.nano = story->instalment_nano = (uint64_t)(quoted.quote.cost_nano / 2);
     GM_TRY(gm_market_submit(&story->demo.market, &source, &budget, &sent, err));
     memcpy(story->job, sent.id, GM_ID_BYTES);
@@ -350,15 +393,18 @@ static void note_tell(void *story, const char *text)
     tell(story, text);
 }
 
-static enum gm_status story_tell(struct story *story, const char *folder, struct gm_error *err)
+static enum gm_status story_tell(struct story *story, const struct gm_args *args,
+                                 struct gm_error *err)
 {
     GM_TRY(gm_stop_start(&story->stop, (struct gm_stop_calls){.ctx = NULL}, err));
     story->stopping = true;
     story->demo.stop = &story->stop.asked;
+    char command[GM_DEMO_PATH_MAX];
+    (void)snprintf(command, sizeof command, "%s demo ", story->program);
     gm_gpu_idle_tell(
-        NULL, (struct gm_device_notes){note_tell, story},
-        (struct gm_gpu_idle){.why = "the demo runs on the CPU", .command = "gradmill train "});
-    GM_TRY(gm_demo_stage(&story->demo, folder, err));
+        args, (struct gm_device_notes){note_tell, story},
+        (struct gm_gpu_idle){.why = "the demo's default is the CPU", .command = command});
+    GM_TRY(gm_demo_stage(&story->demo, gm_args_value(args, "--dir"), err));
     enum gm_status status = gm_demo_start(&story->demo, err);
     if (status == GM_OK)
         status = market_tell(story, err);
@@ -388,10 +434,11 @@ static enum gm_status demo_run(const struct gm_args *args, struct gm_error *err)
     story = (struct story){.start_ns = gm_clock_monotonic_ns()};
     story.program = args->program;
     story.demo.json = gm_args_has(args, "--json");
+    story.demo.device = gm_args_has(args, "--device") ? gm_args_value(args, "--device") : "cpu";
     GM_TRY(gm_args_u64(args, "--workers", 1, GM_DEMO_WORKERS_MAX, &story.demo.worker_count, err));
     GM_TRY(gm_args_u64(args, "--steps", 4, 100000, &story.demo.steps, err));
     GM_TRY(gm_args_u64(args, "--seed", 0, INT64_MAX, &story.demo.seed, err));
-    enum gm_status status = story_tell(&story, gm_args_value(args, "--dir"), err);
+    enum gm_status status = story_tell(&story, args, err);
     if (story.stopping)
         gm_stop_end(&story.stop);
     return status;
@@ -401,6 +448,10 @@ static const struct gm_option demo_options[] = {
     {"--workers", "N", "the number of workers besides the trusted one", "3"},
     {"--steps", "N", "training steps", "400"},
     {"--seed", "N", "the random seed for the weights and the order of samples", "1"},
+    {"--device", "ID",
+     "the device that the workers and the liar share, such as cuda:0 or gpus; the trusted worker "
+     "and the comparison stay on the CPU (default: cpu)",
+     NULL},
     {"--dir", "DIR", "a folder for all files of the demo; if it exists, DIR-2 or the next free one",
      "gradmill-demo"},
     {"--json", NULL, "print one JSON object per step, and one with the result", NULL},

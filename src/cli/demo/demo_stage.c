@@ -15,6 +15,9 @@
 
 enum { FOLDERS_MAX = 1000, READY_POLL_MS = 20, PATIENCE_MS = 10 * 60 * 1000 };
 
+/* All workers share one card, and the job needs far less than this. */
+#define GPU_SHARE "512MiB"
+
 /* ---- files ---- */
 
 enum gm_status gm_demo_path(const struct gm_demo *demo, const char *name, const char *more,
@@ -263,6 +266,7 @@ enum gm_status gm_demo_worker_start(struct gm_demo *demo, struct gm_demo_worker 
     GM_TRY(gm_demo_path(demo, file, NULL, log, err));
     GM_TRY(gm_demo_path(demo, worker->name, NULL, dir, err));
     GM_TRY(gm_demo_path(demo, "broker.pub", NULL, broker, err));
+    const bool on_cpu = worker == &demo->house || strcmp(demo->device, "cpu") == 0;
     /* A drill has another slot, which nothing that was measured before can keep from a task. */
     const char *const args[] = {"worker",
                                 "--broker",
@@ -273,8 +277,9 @@ enum gm_status gm_demo_worker_start(struct gm_demo *demo, struct gm_demo_worker 
                                 key,
                                 "--dir",
                                 dir,
-                                "--threads",
-                                "1",
+                                "--device",
+                                on_cpu ? "cpu" : demo->device,
+                                on_cpu ? "--threads=1" : "--memory=" GPU_SHARE,
                                 "--priority",
                                 "normal",
                                 "--slot",

@@ -1,0 +1,81 @@
+#!/bin/sh
+# scripts/gpu-proof passes on a working device, and blames the right stages for each fault.
+#
+#   gpu_proof.sh GRADMILL FAKE-FOLDER | opencl | speed
+set -eu
+# shellcheck source=tests/cli/gpu_proof_lib.sh
+. tests/cli/gpu_proof_lib.sh
+python=python3
+
+proof() { # FOLDER FAILED-STAGES OPTION...
+    name=$1 stages=$2 code=0
+    shift 2
+    "$python" tree/scripts/gpu-proof tree/bin/gradmill "$name" "$@" >said.txt 2>&1 || code=$?
+    cat said.txt
+    for stage in kernels hashes decoding market; do
+        case $stages in *$stage*) said "^$stage  *FAILED" ;; *) said "^$stage  *passed" ;; esac
+    done
+    [ "$code" -eq "$((${#stages} > 0))" ] || fail "$name: the exit code is $code"
+    [ "$(grep -v '^Whatever' said.txt)" = "$(cat "$name/summary.txt")" ] || fail "$name: the folder lacks the verdicts"
+    [ -z "$(find "$name" -name '*.key')" ] || fail "$name: the folder has a key"
+    rm -f fault
+}
+no_row() { # FOLDER TEXT
+    ! tree/scripts/gpu-proof --table "$1" >said.txt 2>&1 || fail "$1 is in the table"
+    said "$2"
+}
+
+if [ "$2" = opencl ] || [ "$2" = speed ]; then
+    "$gradmill" devices --no-test | grep -q '^opencl:0' || { echo "SKIPPED: there is no OpenCL device" && exit 77; }
+    [ "$2" = opencl ] || python=${GM_PYTHON:-python3}
+    [ "$2" = opencl ] || "$python" -c 'import peft, bitsandbytes' || exit 77
+    proof pocl '' --device opencl:0 --speed-options '--model HuggingFaceTB/SmolLM2-135M-Instruct --seq 32 --steps 2'
+    said 'tensor24/2: passed, emulated'
+    [ "$2" = opencl ] || { said '[0-9] tokens/s in int8/1' && said '[0-9] tokens/s in PEFT'; }
+    no_row pocl 'no result of a GPU'
+    exit 0
+fi
+
+export LD_LIBRARY_PATH="$2" OCL_ICD_VENDORS=/dev/null GM_FAKE_CUDA_CAPABILITY=89
+unset CUDA_VISIBLE_DEVICES
+cuda_kernels_need
+proof well ''
+for line in 'exact-f32/1: passed, native' 'int8/1: passed, native' 'tensor24/2: passed, native' 'tensor25/2: passed, emulated'; do
+    said "$line"
+done
+for worker in worker-1 worker-2 liar; do
+    grep -q 'slot .*cuda' "well/market-$worker.log" || fail "$worker has had no GPU"
+done
+! grep 'slot .*cuda' well/market-house.log || fail "the trusted worker has had the GPU"
+! tree/scripts/gpu-proof tree/bin/gradmill well 2>said.txt || fail "a folder is used twice"
+
+no_row well 'stand-in driver'
+cp -R well card
+sed -i 's/Fake 0/<b>A|100/; s/[.]fake//' card/devices.log
+tree/scripts/gpu-proof --table card >said.txt
+said '^| ?b?A?100 (sm_89) | NVIDIA 580.00, CUDA 13.0 | [0-9a-z]* | [1-9][0-9]* of [0-9]* | passed, 4 of 4 | exact-f32/1, int8/1, tensor24/2 | passed | passed |'
+echo 'train f32 exact-f32/1 0' >card/pins.txt
+no_row card 'another job'
+
+# The start-up test does not run this kernel, which only training needs.
+GM_FAKE_CUDA_WRONG=gm_k_reciprocal_count proof kernel 'hashes market'
+said 'exact-f32/1: FAILED, the hash is'
+[ -s kernel/gradients-f32.safetensors ] || fail "no gradients were kept"
+GM_FAKE_CUDA_WRONG=gm_k_cached_tile_values proof answers decoding
+
+# Tensor cores that fail are emulated, so the right hash proves nothing about them.
+GM_FAKE_CUDA_TENSOR_BITS_OFF=1 proof bits kernels
+said 'tensor24/2: passed, emulated'
+
+echo 'generate kill -SEGV $$' >fault
+proof crash decoding
+said 'crash by SIGSEGV'
+
+echo "selftest sleep 1000 & echo \$! >$folder/sleeper; wait" >fault
+proof hang kernels --limit 120
+said 'hang, stopped after 120 s'
+! grep -qs '^State:.*sleeping' "/proc/$(cat sleeper)/status" || fail "the hung command's child lives on"
+
+kill "$server"
+HF_HOME=$folder/empty proof offline 'hashes decoding'
+said 'the model could not be downloaded'
