@@ -15,7 +15,7 @@
 #define DIGITS "0123456789"
 
 enum { FILE_BYTES_MAX = 256 << 20, CELL_SIZE = 128 };
-enum { REFERENCE, KEY, AMOUNT, COLUMN_COUNT };
+enum { REFERENCE, KEY, AMOUNT, CURRENCY, COLUMN_COUNT };
 
 void gm_payment_file_write(const json_t *balances, struct gm_buf *out)
 {
@@ -84,19 +84,20 @@ struct reading {
     size_t column_count; /* This is 0 until the header is found. */
     size_t columns[COLUMN_COUNT];
     json_t *lines; /* The line of each payment is kept under its reference and key. */
+    const char *currency;
     struct gm_buf *out;
 };
 
 /* Takes the row as the header if it has all columns. People may have put a title above it. */
 static enum gm_status header_try(struct reading *reading, struct gm_bytes row, struct gm_error *err)
 {
-    static const char *const names[COLUMN_COUNT] = {"reference", "key", "amount"};
+    static const char *const names[COLUMN_COUNT] = {"reference", "key", "amount", "currency"};
     struct gm_csv *csv = &reading->csv;
     csv->separator = gm_csv_separator_of(row, ',');
     bool found = gm_csv_split(csv, row, 0, NULL) == GM_OK;
     for (size_t i = 0; found && i < COLUMN_COUNT; i++) {
         GM_TRY(gm_csv_column_find(csv, names[i], &reading->columns[i], err));
-        found = reading->columns[i] < csv->count;
+        found = reading->columns[i] < csv->count || i == CURRENCY;
     }
     if (found)
         reading->column_count = csv->count;
@@ -108,11 +109,25 @@ static enum gm_status header_try(struct reading *reading, struct gm_bytes row, s
 /* Copies a cell in lower case, so that a change of case does not make another payment. */
 static void cell_copy(const struct reading *reading, size_t column, char out[static CELL_SIZE])
 {
-    const struct gm_bytes cell = gm_csv_cell_trimmed(&reading->csv, reading->columns[column]);
+    const struct gm_bytes cell = reading->columns[column] < reading->column_count
+                                     ? gm_csv_cell_trimmed(&reading->csv, reading->columns[column])
+                                     : (struct gm_bytes){NULL, 0};
     size_t length = 0;
     for (; length < cell.size_bytes && length < CELL_SIZE - 1; length++)
         out[length] = (char)(cell.data[length] == '\0' ? '?' : tolower(cell.data[length]));
     out[length] = '\0';
+}
+
+/* Only letters and digits count, since a spreadsheet may quote or encode the rest otherwise. */
+static bool currency_differs(const char *cell, const char *currency)
+{
+    static const char counted[] = DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+    for (;; cell++, currency++) {
+        cell += strcspn(cell, counted);
+        currency += strcspn(currency, counted);
+        if (*cell == '\0' || *cell != tolower((unsigned char)*currency))
+            return *cell != *currency;
+    }
 }
 
 static enum gm_status row_read(struct reading *reading, struct gm_bytes row, uint64_t line,
@@ -135,6 +150,9 @@ static enum gm_status row_read(struct reading *reading, struct gm_bytes row, uin
     if (!gm_hex_decode(payment.key.bytes, GM_KEY_SIZE, cells[KEY]))
         return gm_error_set(err, GM_INVALID, "\"%s\" is not a key of 64 hex digits", cells[KEY]);
     GM_TRY(amount_parse(cells[AMOUNT], &payment.nano, err));
+    if (cells[CURRENCY][0] != '\0' && currency_differs(cells[CURRENCY], reading->currency))
+        return gm_error_set(err, GM_INVALID, "the amount is in %s, but the broker counts in %s",
+                            cells[CURRENCY], reading->currency);
     (void)snprintf(both, sizeof both, "%s %s", reference, cells[KEY]);
     const json_t *earlier = json_object_get(reading->lines, both);
     if (earlier != NULL)
@@ -178,9 +196,10 @@ static enum gm_status text_read(const char *path, struct gm_buf *out, struct gm_
     return status;
 }
 
-enum gm_status gm_payment_file_read(const char *path, struct gm_buf *out, struct gm_error *err)
+enum gm_status gm_payment_file_read(const char *path, const char *currency, struct gm_buf *out,
+                                    struct gm_error *err)
 {
-    struct reading reading = {.lines = json_object(), .out = out};
+    struct reading reading = {.lines = json_object(), .currency = currency, .out = out};
     struct gm_buf text;
     gm_buf_init(&text, FILE_BYTES_MAX);
     gm_csv_init(&reading.csv);

@@ -22,7 +22,7 @@ struct gm_payment {
 void gm_payment_file_write(const json_t *balances, struct gm_buf *out);
 /* Appends a struct gm_payment to `out` for each row with an amount. It returns GM_INVALID, and
    names the line, if any row is in doubt. */
-enum gm_status gm_payment_file_read(const char *path, struct gm_buf *out,
+enum gm_status gm_payment_file_read(const char *path, const char *currency, struct gm_buf *out,
                                     struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -185,8 +185,11 @@ enum gm_status gm_billing_payments_book(struct gm_buyer *buyer, struct gm_error 
         gm_args_given(args, "--note") != NULL)
         return gm_error_set(err, GM_USAGE,
                             "--from takes no KEY, AMOUNT, --id or --note, since its file has them");
+    struct gm_market_terms terms;
+    GM_TRY(gm_market_terms_get(&buyer->market, &terms, err));
     gm_buf_init(&payments, SIZE_MAX);
-    enum gm_status status = gm_payment_file_read(path, &payments, err);
+    enum gm_status status =
+        gm_payment_file_read(path, gm_market_currency(&buyer->market), &payments, err);
     if (status == GM_OK)
         status = payments_book(buyer, path, (const struct gm_payment *)payments.data,
                                payments.size_bytes / sizeof(struct gm_payment), err);

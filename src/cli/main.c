@@ -182,7 +182,7 @@ int main(int argc, char **argv)
         first_screen_print(stderr);
         return gm_status_exit_code(GM_USAGE);
     }
-    if (argc == 3 && strcmp(argv[1], "help") == 0 && argv[2][0] != '-')
+    if (argc >= 3 && strcmp(argv[1], "help") == 0 && argv[2][0] != '-')
         return topic_help_print(argv[2]);
     if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 ||
         strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help-all") == 0 ||

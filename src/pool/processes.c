@@ -122,8 +122,7 @@ static void remembered_options_add(struct command *command, const struct gm_pool
     json_t *values;
     json_object_foreach(pool->options, name, values)
     {
-        const bool is_for_broker =
-            gm_text_word_find("--address --ssh --device --threads", name) == NULL;
+        const bool is_for_broker = gm_text_word_find("--ssh --device --threads", name) == NULL;
         if (json_array_size(values) == 0 && is_for_broker)
             word_add(command, name);
         for (size_t i = 0; i < json_array_size(values) && is_for_broker; i++)

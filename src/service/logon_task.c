@@ -102,6 +102,8 @@ static enum gm_status task_install(const struct gm_service *service, struct gm_e
         GM_TRY(gm_programs_install(err));
         gm_logon_app_add(program, GM_VERSION, GM_SETUP_UNINSTALL_WORD);
     }
+    if (service->stays_stopped)
+        return GM_OK;
     GM_TRY(tray_start_in(working_folder, err));
     gm_device_message_log(
         service->notes,

@@ -25,6 +25,7 @@ struct gm_service {
     struct gm_buf env;
     struct gm_names kept; /* holds the words of the earlier installation's options */
     bool only_changes;    /* The command is `service set`. */
+    bool stays_stopped;   /* That command does not start a service that was stopped. */
     bool has_default_device;
     char policy_folder[GM_PATH_MAX];
     char needs[GM_SERVICE_NEEDS_SIZE];

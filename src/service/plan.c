@@ -178,6 +178,29 @@ static enum gm_status earlier_options_keep(struct gm_service *service, struct gm
     return gm_service_options_keep(&service->args, &service->kept, with_device, err);
 }
 
+/* Another broker may count in another currency, in which a kept limit would guard nothing. */
+static enum gm_status kept_prices_check(struct gm_service *service, const struct gm_args *given,
+                                        struct gm_error *err)
+{
+    char earlier[GM_SERVICE_FILE_BYTES];
+    struct gm_join_line lines[2];
+    if (!gm_service_env_get(gm_service_buf_string(&service->env), "GRADMILL_JOIN", earlier,
+                            sizeof earlier) ||
+        gm_join_line_parse(earlier, &lines[0], NULL) != GM_OK ||
+        gm_join_line_parse(service->line, &lines[1], NULL) != GM_OK ||
+        gm_key_public_equal(&lines[0].broker, &lines[1].broker))
+        return GM_OK;
+    for (const char *const *name = GM_WORDS("--power-price", "--min-price"); *name != NULL;
+         name++) {
+        if (gm_args_chosen(&service->args, *name) && !gm_args_chosen(given, *name))
+            return gm_error_set(err, GM_USAGE,
+                                "%s %s is in the earlier broker's currency: give it again for this "
+                                "broker, or --unset %s",
+                                *name, gm_args_value(&service->args, *name), *name + strlen("--"));
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_service_settings_resolve(struct gm_service *service, const struct gm_args *args,
                                            const char *line, struct gm_error *err)
 {
@@ -186,6 +209,7 @@ enum gm_status gm_service_settings_resolve(struct gm_service *service, const str
     service->args = *args;
     GM_TRY(earlier_options_keep(service, err));
     GM_TRY(broker_choose(service, line, err));
+    GM_TRY(kept_prices_check(service, args, err));
     GM_TRY(gm_service_options_complete(&service->args, err));
     if (!gm_args_has(&service->args, "--device") && !gm_args_has(&service->args, "--backend")) {
         service->has_default_device = true;

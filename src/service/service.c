@@ -409,6 +409,7 @@ enum gm_status gm_service_install(struct gm_service *service, struct gm_error *e
     struct gm_buf env;
     const char *folder = gm_service_folder_find(room) ? room : NULL;
     const bool ran = gm_service_is_running(service);
+    service->stays_stopped = service->only_changes && !ran && service->manager->resume != NULL;
     if (ran) {
         stop_wait_announce(service);
         GM_TRY(service->manager->stop(err));
@@ -421,6 +422,9 @@ enum gm_status gm_service_install(struct gm_service *service, struct gm_error *e
     gm_buf_fini(&env);
     if (status != GM_OK)
         return gm_error_at(err, status, "nothing was installed");
+    if (service->stays_stopped)
+        gm_device_message_log(service->notes,
+                              "The service stays stopped until gradmill service start.");
     settings_print(service);
     option_warnings_print(service);
     return GM_OK;

@@ -113,16 +113,18 @@ enum gm_status gm_setup_words_add(const struct gm_setup *setup, enum gm_setup_bu
     if (button == GM_SETUP_UNINSTALL)
         return pair_add(words, "service", "uninstall", err);
     GM_TRY(values_clean(&values, err));
-    const bool sets = setup->installed == GM_SETUP_SAME &&
-                      strcmp(values.texts[GM_SETUP_LINE], setup->saved.texts[GM_SETUP_LINE]) == 0;
+    const bool moves = strcmp(values.texts[GM_SETUP_LINE], setup->saved.texts[GM_SETUP_LINE]) != 0;
+    const bool sets = setup->installed == GM_SETUP_SAME && !moves;
     if (!prices)
         GM_TRY(pair_add(words, "service", sets ? "set" : "install", err));
     else if (gm_names_add(words, "price") != GM_OK)
         return gm_error_no_memory(err);
     for (int i = 0; i < GM_FORM_FIELDS; i++) {
         const char *value = values.texts[i];
+        /* Another broker needs the price of power again, and the user sees it beside the line. */
+        const bool repeats = moves && i == GM_SETUP_POWER_PRICE && value[0] != '\0';
         if (prices ? i == GM_SETUP_HOURS || value[0] == '\0'
-                   : strcmp(value, setup->saved.texts[i]) == 0)
+                   : strcmp(value, setup->saved.texts[i]) == 0 && !repeats)
             continue;
         if (value[0] != '\0')
             GM_TRY(pair_add(words, options[i], value, err));

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/json/json_get.h"
 #include "base/text.h"
 #include "base/text_view.h"
 #include "buyer/job_json.h"
@@ -9,6 +10,7 @@
 #include "service/command.h"
 #include "service/find.h"
 #include "service/manager.h"
+#include "service/options.h"
 #include "service/texts.h"
 
 bool gm_service_env_is_installed(const char *env)
@@ -38,6 +40,27 @@ static void settings_add(json_t *status, const char *env)
     }
     gm_names_fini(&words);
     (void)json_object_set_new(status, "options", options);
+}
+
+enum gm_status gm_service_pay_options_apply(struct gm_args *args, const json_t *status,
+                                            struct gm_error *err)
+{
+    static const char *const names[] = {"--device", "--backend",     "--threads",
+                                        "--level",  "--power-price", "--watts"};
+    enum { DEVICE_NAMES = 4 };
+    const json_t *options = json_object_get(status, "options");
+    const char *key = gm_args_value(args, "--broker-key");
+    bool has_devices = false;
+    if (key == NULL || strstr(gm_json_text_get(status, "broker"), key) == NULL)
+        return GM_OK;
+    for (size_t i = 0; i < DEVICE_NAMES; i++)
+        has_devices = has_devices || gm_args_chosen(args, names[i]);
+    for (size_t i = has_devices ? DEVICE_NAMES : 0; i < sizeof names / sizeof *names; i++) {
+        const char *value = json_string_value(json_object_get(options, names[i] + strlen("--")));
+        if (value != NULL && !gm_args_chosen(args, names[i]))
+            GM_TRY(gm_service_option_set(args, names[i], value, err));
+    }
+    return GM_OK;
 }
 
 static json_t *worker_glance(const char *socket_folder)
@@ -73,7 +96,7 @@ json_t *gm_service_status_json(void)
     const bool installed =
         runs || (readable ? gm_service_env_is_installed(gm_service_buf_string(&env))
                           : is_system && gm_service_absence_advice() != NULL);
-    if (has_folder && worker == NULL)
+    if (installed && has_folder && worker == NULL)
         (void)gm_service_end_read(folder, ended);
     json_t *status = json_pack(
         "{s:s, s:b, s:b, s:o, s:s, s:o?}", "event", "service", "installed", installed, "running",

@@ -79,6 +79,8 @@ static enum gm_status system_unit_install(const struct gm_service *service, stru
 {
     const char *owner = getenv("SUDO_USER");
     char machine[GM_PATH_MAX] = "";
+    if (service->stays_stopped)
+        return GM_OK;
     GM_TRY(gm_service_command(GM_WORDS("systemctl", "enable", UNIT), err));
     GM_TRY(system_unit_restart(err));
     gm_device_message_log(service->notes, "The worker runs as the system's service. Its log: "
@@ -133,6 +135,8 @@ static enum gm_status user_unit_install(const struct gm_service *service, struct
                                                           gm_service_working_folder(service, here),
                                                           service->needs});
     GM_TRY(gm_service_file_write(path, 0644, &text, err));
+    if (service->stays_stopped)
+        return gm_service_command(GM_WORDS("systemctl", "--user", "daemon-reload"), err);
     /* Enable the unit by its full path, so that systemd finds it even if systemd has another
        XDG_CONFIG_HOME. */
     GM_TRY(gm_service_command(GM_WORDS("systemctl", "--user", "enable", path), err));

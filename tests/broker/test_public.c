@@ -177,3 +177,29 @@ Test(public, the_list_of_balances_has_each_key_once_and_marks_those_paid_on_a_ch
     }
     cr_assert(rows == KEYS + 3 && bought == KEYS && on_chain == 1 && pages > 1);
 }
+
+static size_t on_chain_count(void)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_BALANCES_ASK};
+    return count_of(gm_desk_ask(desk, OPERATOR, &ask)->listing.rows, "\"on_chain\":true");
+}
+
+Test(public, earnings_for_a_dropped_chain_are_due_at_the_bank)
+{
+    static const char address[] = "0x2222222222222222222222222222222222222222";
+    struct gm_broker_config terms = {0};
+    payday_contract_add(&terms, "10:0x1111111111111111111111111111111111111111:6");
+    payday_contract_add(&terms, "8453:0x1111111111111111111111111111111111111111:6");
+    payday_open(&payday, &terms, 64);
+    cr_assert_eq(payday_address_register(&payday, WORKER, 8453, address)->type, GM_MESSAGE_OK);
+    for (int round = 0; round < 2; round++) {
+        payday_work(&payday, WORKER, 1);
+        payday_wait(&payday, 9);
+        if (round == 0)
+            payday_settle(&payday);
+    }
+    cr_assert_eq(payday_address_register(&payday, WORKER, 10, address)->type, GM_MESSAGE_OK);
+    cr_assert_eq(on_chain_count(), 1);
+    desk->broker->config.contract_count = 1;
+    cr_assert_eq(on_chain_count(), 0);
+}

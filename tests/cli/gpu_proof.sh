@@ -53,12 +53,12 @@ no_row well 'stand-in driver'
 cp -R well card
 sed -i 's/Fake 0/<b>A|100/; s/[.]fake//' card/devices.log
 tree/scripts/gpu-proof --table card >said.txt
-said '^| ?b?A?100 (sm_89) | NVIDIA 580.00, CUDA 13.0 | [0-9a-z]* | [1-9][0-9]* of [0-9]* | passed, 4 of 4 | exact-f32/1, int8/1, tensor24/2 | passed | passed |'
+said '^| ?b?A?100 (sm_89) | .*CUDA 13.0 | [0-9a-z]* | [1-9][0-9]* of [0-9]*, only relu | passed, 4 of 4 | exact-f32/1, int8/1, tensor24/2 | passed | passed |'
 echo 'train f32 exact-f32/1 0' >card/pins.txt
 no_row card 'another job'
 
 # The start-up test does not run this kernel, which only training needs.
-GM_FAKE_CUDA_WRONG=gm_k_reciprocal_count proof kernel 'hashes market'
+GM_FAKE_CUDA_WRONG=gm_k_reciprocal_count proof kernel hashes
 said 'exact-f32/1: FAILED, the hash is'
 [ -s kernel/gradients-f32.safetensors ] || fail "no gradients were kept"
 GM_FAKE_CUDA_WRONG=gm_k_cached_tile_values proof answers decoding

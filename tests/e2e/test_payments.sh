@@ -59,7 +59,7 @@ say "ok: the list has earnings, without bought credits"
 
 # A file that is in doubt books nothing, not even its good rows.
 for edit in '3s/,[0-9.]*,"euros/,"1,234","euros/' '3s/,[0-9.]*,"euros/,1.234,"euros/' '3s/,[0-9.]*,"euros/,-1,"euros/' \
-    '3s/,[0-9.]*,"euros/,,"euros/' '3s/\.\(..,"euros\)/,\1/' '3s/,[0-9a-f]\{64\},/,1.23E+63,/' '3s/^[^,]*/17/' '3s/.,"euros.*//' 2p; do
+    '3s/,[0-9.]*,"euros/,,"euros/' '3s/\.\(..,"euros\)/,\1/' '3s/,[0-9a-f]\{64\},/,1.23E+63,/' '3s/^[^,]*/17/' '3s/.,"euros.*//' 2p '3s/"euros/"dollars/'; do
     sed "$edit" pay.csv >bad.csv
     booking 3 'nothing was booked: bad.csv:3: ' bad.csv
 done

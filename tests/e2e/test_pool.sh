@@ -93,7 +93,9 @@ export XDG_CONFIG_HOME="$dir/theirs"
 cp theirs/gradmill/config.json joined.json
 finish TERM card
 finish TERM up
-up --address "tcp://localhost:$port" --price 1
+page=127.0.0.1:$(port_from $((port + 2)))
+up --address "tcp://localhost:$port" --price 1 --http "$page" --public-page
+curl -s "http://$page/v1/public" | grep -q "tcp://localhost:$port" || fail "the public page has another address"
 [ "$(invitation worker)" = "$(echo "$workers" | sed s/127.0.0.1/localhost/)" ] || fail "a new address made another invitation"
 grep -q 'warning: ledger.db' up.log || fail "up hides its broker's warnings"
 cmp joined.json theirs/gradmill/config.json || fail "up replaced an earlier join"

@@ -4,7 +4,7 @@ if(TARGET test_service)
 endif()
 gm_test(NAME test_setup SOURCES test_setup.c DEPENDS gm_service)
 if(NOT GM_SANITIZE)
-  foreach(story install mistakes steer)
+  foreach(story install mistakes steer month)
     gm_script_test(NAME service_${story} SCRIPT ${story}.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:fake_laptop>
       LABELS ci_once)
   endforeach()

@@ -8,7 +8,7 @@
 #
 # The worker's output is in $dir/service.log and its process id in $dir/service.pid, so `runs
 # service` and `pid_of service` work. It inherits only the variables that begin with GM_ or end in
-# SAN_OPTIONS, and DBUS_SYSTEM_BUS_ADDRESS.
+# SAN_OPTIONS, DBUS_SYSTEM_BUS_ADDRESS, and those of libfaketime.
 # shellcheck shell=sh disable=SC2154 # market.sh sets $dir and $gradmill.
 
 service_tools=$PWD/tests/service

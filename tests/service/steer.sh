@@ -61,6 +61,10 @@ said "worker $key .*slot 0 cuda"
 run 0 terms
 said 1000
 run 0 offers
+run 0 price --json
+said '"power_price":"0.3"'
+run 2 service install "broker $(key_hex house) at $address"
+said "power-price 0.3 is in the earlier broker's currency"
 run 0 join "$line"
 said "$key"
 rm "$HOME/.config/gradmill/config.json"
@@ -109,8 +113,10 @@ run 4 resume
 said 'gradmill service start.*its owner told it to finish'
 run 0 service status
 said 'stopped.*told it to finish.*--max-traffic 100GB'
+run 0 service set --max-upload 50Mbit
+service_is_over || fail "set has started a service that its owner had stopped"
 run 0 service start
-said 'service running'
+said 'service running.*--max-upload 50Mbit'
 
 # ---- The state follows the work and the broker, and the day's sums outlast a restart. ----
 

@@ -26,7 +26,7 @@ def settings():
 
 
 def environment(unit):
-    kept = r"GM_.*|.*SAN_OPTIONS|DBUS_SYSTEM_BUS_ADDRESS|HOME|USER|PATH"
+    kept = r"GM_.*|.*FAKE(TIME.*|_MONOTONIC)|LD_PRELOAD|.*SAN_OPTIONS|DBUS_SYSTEM_BUS_ADDRESS|HOME|USER|PATH"
     env = {name: value for name, value in os.environ.items() if re.fullmatch(kept, name)}
     env.update(word.split("=", 1) for word in shlex.split(unit["Environment"]))
     path = re.sub(r"\\(.)", lambda match: glob.escape(match[1]), unit["EnvironmentFile"])

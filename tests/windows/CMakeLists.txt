@@ -37,6 +37,7 @@ zip_story(held_and_large files.sh $<TARGET_FILE:hold> LABELS all)
 zip_story(held_folder held_folder.sh $<TARGET_FILE:hold> LABELS all)
 zip_story(readme readme.sh LABELS all README.md)
 zip_story(cuda gpus.sh $<TARGET_FILE_DIR:fake_cuda> LABELS all)
+zip_story(proof proof.sh $<TARGET_FILE_DIR:fake_cuda> LABELS all)
 zip_story(opencl gpus.sh opencl LABELS all opencl)
 zip_story(https https.sh LABELS all)
 

@@ -46,8 +46,8 @@ params job.json model >/dev/null
 expect 3 'Python package is not available on Windows.* WSL2' eval model rows.parquet
 
 # Without a GPU the report fails, but is written. It would take minutes if OpenCL had a device.
-report=$unpacked/gpu-report.json
-(cd / && OCL_ICD_VENDORS=/dev/null MSYS_NO_PATHCONV=1 ${wine:+"$wine"} cmd /c "$(windows_path "$unpacked/gpu-report.cmd")") \
+report=$unpacked/gpu-proof-1/kernels.json
+(cd / && OCL_ICD_VENDORS=/dev/null HF_ENDPOINT=none MSYS_NO_PATHCONV=1 ${wine:+"$wine"} cmd /c "$(windows_path "$unpacked/gpu-report.cmd")") \
     </dev/null >said.txt 2>&1 || true
 if ! grep -q '"passed"' "$report" || ! grep -q Windows "$report" || ! grep -q 'please attach' said.txt; then
     cat said.txt

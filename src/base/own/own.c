@@ -38,12 +38,21 @@ enum gm_status gm_own_file_check(const char *path, const char *begins, struct gm
     return !gm_path_is_taken(path) || file_begins(path, begins) ? GM_OK : foreign_refuse(path, err);
 }
 
+static bool is_empty_folder(const char *path)
+{
+    struct gm_names names;
+    const bool is_empty = gm_dir_list(path, &names, NULL) == GM_OK && names.count == 0;
+    gm_names_fini(&names);
+    return is_empty;
+}
+
 static bool row_holds(const struct gm_own *row, const char *folder, const char *name,
                       const void *ctx)
 {
     char path[GM_PATH_MAX];
     return gm_pattern_matches(row->name, name) &&
-           (row->beside == NULL || gm_path_exists(gm_path_make(path, folder, row->beside))) &&
+           (row->beside == NULL || gm_path_exists(gm_path_make(path, folder, row->beside)) ||
+            is_empty_folder(gm_path_make(path, folder, name))) &&
            (row->begins == NULL || file_begins(gm_path_make(path, folder, name), row->begins)) &&
            (row->inside == NULL || gm_path_is_folder(gm_path_make(path, folder, name))) &&
            (row->holds == NULL || row->holds(ctx, name));

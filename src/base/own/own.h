@@ -14,7 +14,9 @@
 struct gm_own {
     const char *name;   /* It may be a glob pattern if the row has no other evidence. */
     const char *begins; /* A file is empty, or its first bytes match this glob pattern. */
-    const char *beside; /* The same folder has an entry of this name. */
+    /* The same folder has an entry of this name. An empty folder, such as a mount point, needs
+     * none. */
+    const char *beside;
     /* It is a folder, and this lists what is ours in it. Its other entries are left alone. */
     const struct gm_own *inside;
     bool (*holds)(const void *ctx, const char *name); /* any other evidence */

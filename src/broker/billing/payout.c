@@ -39,11 +39,14 @@ static const struct gm_chain_contract *contract_find(const struct gm_broker *bro
 
 bool gm_broker_pays_on_chain(const struct gm_broker *broker, const struct gm_broker_worker *worker)
 {
+    bool pays = false;
     for (size_t i = 0; i < worker->payout_count; i++) {
         if (contract_find(broker, worker->payouts[i].chain) != NULL)
-            return true;
+            pays = true;
+        else if (worker->payouts[i].due_nano != 0)
+            return false;
     }
-    return false;
+    return pays;
 }
 
 /* ---- what addresses are due ---- */

@@ -14,7 +14,8 @@ enum gm_status gm_broker_payout_ask(struct gm_broker *broker,
 enum gm_status gm_broker_settle(struct gm_broker *broker,
                                 const struct gm_msg_settle *ask) GM_MUST_USE;
 
-/* Returns whether the worker has an address on a chain on which the broker still pays. */
+/* Returns whether the worker has an address on a chain on which the broker still pays, and
+   nothing is due on another, which only a bank can pay now. */
 bool gm_broker_pays_on_chain(const struct gm_broker *broker, const struct gm_broker_worker *worker);
 /* Makes what the worker's addresses are due add up to its unpaid earnings. Other postings change
    those, so this comes before any use of the amounts. */

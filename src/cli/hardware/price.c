@@ -11,6 +11,7 @@
 #include "base/os/dir.h"
 #include "base/os/path.h"
 #include "base/text.h"
+#include "base/text_view.h"
 #include "cli/hardware/bench_print.h"
 #include "cli/hardware/price_broker.h"
 #include "cli/hardware/price_table.h"
@@ -22,6 +23,7 @@
 #include "pricing/fine_tuning.h"
 #include "pricing/quote.h"
 #include "provider/price_hook.h"
+#include "service/status.h"
 
 enum { DAY_S = 86400, HOW_CHARS = 128 };
 
@@ -324,15 +326,27 @@ static enum gm_status pricing_do(const struct gm_args *args, struct pricing *pri
     return GM_OK;
 }
 
+static enum gm_status earnings_estimate(const struct gm_args *args, struct gm_error *err)
+{
+    struct gm_args completed = *args;
+    struct gm_config texts;
+    if (gm_args_has(args, "--join"))
+        return gm_price_at_broker(args, err);
+    GM_TRY(gm_worker_folder_defaults_apply(&completed, &texts, err));
+    json_t *service = gm_service_status_json();
+    enum gm_status status = gm_service_pay_options_apply(&completed, service, err);
+    if (status == GM_OK)
+        status = gm_price_at_broker(&completed, err);
+    json_decref(service);
+    return status;
+}
+
 static enum gm_status price_run(const struct gm_args *args, struct gm_error *err)
 {
-    if (args->operand_count == 0) {
-        struct gm_args completed = *args;
-        struct gm_config texts;
-        if (!gm_args_has(args, "--join"))
-            GM_TRY(gm_worker_folder_defaults_apply(&completed, &texts, err));
-        return gm_price_at_broker(&completed, err);
-    }
+    if (args->operand_count == 0)
+        return earnings_estimate(args, err);
+    if (gm_text_starts_with(args->operands[0], "broker "))
+        return gm_error_set(err, GM_USAGE, "a broker's line goes after --join");
     struct pricing *pricing = gm_mem_new(1, sizeof *pricing);
     if (pricing == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");

@@ -115,7 +115,10 @@ static void ranked_broker_print(const gradmill_record *broker)
         return;
     }
     gm_plain_print(stdout, "%2llu  %s: %s%s per day\n", gm_field_count(broker, "rank"), address,
-                   gm_field_is_true(broker, "upper_bound") ? "up to " : "",
+                   gm_field_is_true(broker, "upper_bound") &&
+                           gradmill_record_number(broker, "expected_per_day") > 0
+                       ? "up to "
+                       : "",
                    PAY(broker, gradmill_record_number(broker, "expected_per_day")));
     (void)printf("    It has work %.0f%% of the time, and a day at full load %s %s.\n",
                  100 * gradmill_record_number(broker, "busy_share"), full < 0 ? "loses" : "leaves",

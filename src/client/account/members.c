@@ -1,5 +1,7 @@
 #include "client/account/members.h"
 
+#include "base/os/path.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -52,7 +54,9 @@ enum gm_status gm_market_key_find(struct gm_market *market, const char *text,
                                   struct gm_key_public *out, struct gm_error *err)
 {
     const enum gm_status status = gm_key_public_load(out, text, err);
-    if (status != GM_NOT_FOUND || gm_message_text(text).size_bytes == 0 ||
+    /* A worker's folder often has its member's name. */
+    if ((status != GM_NOT_FOUND && !gm_path_is_folder(text)) ||
+        gm_message_text(text).size_bytes == 0 ||
         !gm_key_public_equal(&market->key.public_key, &market->broker))
         return status;
     const enum gm_status found = member_find(market, text, out, err);
