@@ -191,6 +191,7 @@ Test(public, earnings_for_a_dropped_chain_are_due_at_the_bank)
     payday_contract_add(&terms, "10:0x1111111111111111111111111111111111111111:6");
     payday_contract_add(&terms, "8453:0x1111111111111111111111111111111111111111:6");
     payday_open(&payday, &terms, 64);
+    payday_work(&payday, WORKER, 1);
     cr_assert_eq(payday_address_register(&payday, WORKER, 8453, address)->type, GM_MESSAGE_OK);
     for (int round = 0; round < 2; round++) {
         payday_work(&payday, WORKER, 1);

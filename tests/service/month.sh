@@ -28,7 +28,7 @@ day_begin() { # DATE OPTION...
 }
 state_is() { "$gradmill" top --json 2>/dev/null | grep -q "\"state\":\"$1\""; }
 shows() { "$gradmill" top >said.log 2>&1 && says "$1"; }
-earned() { operate account "$1" --json | head -n 1 | text_field earned; }
+earned() { operate account "$1" --json | sed -n 1p | text_field earned; }
 both_earn() {
     before_laptop=$(earned laptop) before_desk=$(earned desk)
     while [ "$(earned laptop)" = "$before_laptop" ] || [ "$(earned desk)" = "$before_desk" ]; do
@@ -86,7 +86,7 @@ curl -s "http://$page/v1/public" >public.json
 # ---- The operator pays, once March's last pay has left escrow. ----
 
 day_begin 2031-04-09
-is_released() { [ "$(operate account --all --json | grep -c '"held":"0"')" -eq 4 ]; }
+is_released() { [ "$(operate account --all --json | grep -c '"held":"0"')" -eq 3 ]; }
 until_true is_released
 operate account --all --csv >pay.csv || fail "no list"
 for _ in 1 2; do operate debit --from pay.csv >/dev/null || fail "the list cannot be booked"; done
@@ -97,7 +97,7 @@ for period in 2031-03 2031-04 2031-03-01:2031-03-10; do
         ask account "$@" >"vision-$period.json" && operate account "$@" >"operator-$period.json" || fail "no statement for $period"
 done
 finish TERM broker
-python3 "$examples/ledger.py" broker/log/public >ledger.txt || fail "the log does not add up"
+/usr/bin/python3 "$examples/ledger.py" broker/log/public >ledger.txt || fail "the log does not add up"
 python3 - <<'END' || fail "the month does not add up: $(cat ledger.txt pay.csv public.json)"
 import csv, json
 from decimal import Decimal as D

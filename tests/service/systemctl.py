@@ -8,6 +8,7 @@ systemd agrees, by running install.sh under it too.
 import glob
 import os
 import re
+import select
 import shlex
 import signal
 import socket
@@ -85,7 +86,7 @@ def stop():
         while running():
             if time.monotonic() > deadline:
                 os.kill(pid, signal.SIGKILL)
-            time.sleep(0.05)
+            select.select([], [], [], 0.05)  # libfaketime breaks time.sleep.
     pid_file.unlink(missing_ok=True)
 
 

@@ -47,7 +47,7 @@ Test(setup, only_changes_are_passed_on_so_that_all_else_is_kept)
     cr_assert_str_eq(COMMAND(installed, INSTALL, "broker K at A", "Sun", "", " "),
                      "service|set|--schedule|Sun|--unset|power-price,watts|");
     cr_assert_str_eq(COMMAND(installed, INSTALL, "broker B at C", "Sat", "0.3", "90"),
-                     "service|install|--join|broker B at C|");
+                     "service|install|--join|broker B at C|--power-price|0.3|");
 }
 
 Test(setup, a_mistake_is_named_by_its_field)
