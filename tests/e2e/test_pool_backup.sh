@@ -138,7 +138,7 @@ until_true eval 'mountpoint -q shared || ! runs bindfs'
 runs bindfs || exit 77
 mounted=$dir/shared
 up --dir pool
-refused 7 'lets other users read' broker backup pool shared/backup
+refused 7 'lets other users read' broker backup pool shared/backup --log ledger
 [ -s disk/backup/state.db ] || fail "the state is not saved"
 [ -z "$(find disk -name 'broker.key*' -o -name 'up.json*')" ] || fail "others can read the pool's secrets"
 finish TERM up
