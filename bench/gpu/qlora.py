@@ -51,7 +51,7 @@ def peft_steps(args: argparse.Namespace) -> None:
 
 def train_command(args: argparse.Namespace, folder: pathlib.Path) -> list[str]:
     if not os.path.isdir(args.model):
-        subprocess.run([args.gradmill, "pull", args.model], check=True, capture_output=True)
+        subprocess.run([args.gradmill, "pull", args.model], check=True, stdout=subprocess.DEVNULL)
     path = ADAPTER["job_write"](folder, args.model, args.batch, args.seq)
     job = json.loads(path.read_text())
     job["model"]["quantize"] = "nf4"

@@ -5,20 +5,23 @@
 
 It uploads the clone's last commit, builds it once without a GPU, and saves a folder for each card.
 Modal's client accepts this file, but it has never run there: Modal's sandbox, its names and prices
-of cards, and the real times could not be tried.
+of cards, and the real times could not be tried. The stated cost assumes that Modal preempts and
+repeats no call.
 """
 
 import io
 import subprocess
 import sys
 import tempfile
+import time
 import zipfile
 from pathlib import Path
+from typing import Any
 
 import modal
 
 CARDS = {"T4": 75, "A100": 80, "L4": 89, "H100!": 90, "B200": 100, "RTX-PRO-6000": 120}
-PROOF_MINUTES, BUILD_MINUTES, SPARE_MINUTES = 35, 60, 3
+PROOF_MINUTES, BUILD_MINUTES, SPARE_MINUTES, QUEUE_MINUTES = 35, 60, 3, 60
 CORES, MEMORY_MIB = 4, 32768
 # In USD an hour: the dearest card in January 2027, and a bound for the cores and the memory.
 CARD_USD, HOST_USD = 6.25, 0.75
@@ -47,10 +50,29 @@ def image_make(clone: str, cards: list[str]) -> modal.Image:
     return (
         modal.Image.debian_slim()
         .apt_install("git")
-        .pip_install("torch", "transformers", "peft", "bitsandbytes")
+        .pip_install("torch==2.16.0", "transformers==5.27.1", "peft==0.22.0", "bitsandbytes==0.51.0")
         .add_local_dir(clone, "/gradmill", copy=True)
-        .run_commands(f"GM_GPUS='{gpus} 580' timeout {BUILD_MINUTES}m /gradmill/run build")
+        .run_commands(
+            f"GM_GPUS='{gpus} 580' timeout {BUILD_MINUTES}m /gradmill/run build",
+            f"GM_GPUS='{gpus} 580' /gradmill/scripts/cuda-here --needed",  # No nvcc, no cards.
+        )
     )
+
+
+def results_save(calls: dict[str, Any], out: Path) -> None:
+    """Saves each result as it comes, so that a card that is not available holds up no other."""
+    deadline = time.monotonic() + 60 * (QUEUE_MINUTES + PROOF_MINUTES + SPARE_MINUTES)
+    while calls and time.monotonic() < deadline:
+        for card, call in list(calls.items()):
+            try:
+                zipfile.ZipFile(io.BytesIO(call.get(timeout=5))).extractall(out / card.rstrip("!"))
+            except TimeoutError:
+                continue
+            except Exception as error:  # noqa: BLE001 - One card must not cost the others' results.
+                print(f"{card} has given no result: {error!r}")
+            del calls[card]
+    for card in calls:
+        print(f"{card} was not available.")
 
 
 def main(cards: list[str]) -> None:
@@ -72,13 +94,9 @@ def main(cards: list[str]) -> None:
             timeout=60 * (PROOF_MINUTES + SPARE_MINUTES),
         )(prove)
         with modal.enable_output(), app.run():
-            calls = [remote.with_options(gpu=c).spawn("/gradmill", PROOF_MINUTES) for c in cards]
             out = Path(tempfile.mkdtemp(prefix="gpu-proof-", dir="."))
-            for card, call in zip(cards, calls, strict=True):
-                try:
-                    zipfile.ZipFile(io.BytesIO(call.get())).extractall(out / card.rstrip("!"))
-                except Exception as error:  # noqa: BLE001 - One card must not cost the others' results.
-                    print(f"{card} has given no result: {error!r}")
+            calls = {c: remote.with_options(gpu=c).spawn("/gradmill", PROOF_MINUTES) for c in cards}
+            results_save(calls, out)
     print(f"For the README's table, run: scripts/gpu-proof --table {out.name}/*")
 
 

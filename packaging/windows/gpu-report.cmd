@@ -1,13 +1,12 @@
 @echo off
 rem A double click on this file runs the stages of scripts/gpu-proof that need no Python, and leaves
 rem the same logs in a new folder beside it. Its arguments go to selftest.
+rem It has run only under Wine with a simulated driver: no real Windows and no GPU could be tried.
 setlocal
 title Gradmill's GPU report
 if not exist "%~dp0gradmill.exe" goto packed
 pushd "%~dp0"
 set job=examples\proof
-set device=gpus
-if defined GRADMILL_DEVICE set device=%GRADMILL_DEVICE%
 set failed=
 set number=0
 :next
@@ -16,13 +15,17 @@ set out=gpu-proof-%number%
 if exist %out% goto next
 mkdir %out%
 copy %job%\pins.txt %out% >nul
->%out%\device.txt echo %device%
 
 echo This tests your GPU for about fifteen minutes. It downloads a model of 270 MB from
 echo huggingface.co, and sends no result anywhere.
 echo.
 call :run version --version
 call :run devices devices --json
+set device=gpus
+find "cuda:0" %out%\devices.log >nul
+if not errorlevel 1 set device=cuda:0
+if defined GRADMILL_DEVICE set device=%GRADMILL_DEVICE%
+>%out%\device.txt echo %device%
 call :run kernels selftest --device %device% --report %out%\kernels.json %*
 call :tell kernels
 
@@ -69,7 +72,7 @@ call :run train-%1 train %job%\job.json --set "profile=%2" --device %device% --j
 if exist %out%\model rmdir /s /q %out%\model
 find "%3" %out%\train-%1.log >nul
 if not errorlevel 1 goto trained
-if %code%==0 call :run gradients-%1 grad %job%\job.json --set "profile=%2" --device %device% --out %out%\gradients-%1.safetensors
+if %code%==0 if not exist %out%\gradients-*.safetensors call :run gradients-%1 grad %job%\job.json --set "profile=%2" --device %device% --out %out%\gradients-%1.safetensors
 set code=1
 :trained
 call :tell "the hash of %2"

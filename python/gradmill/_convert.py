@@ -325,7 +325,7 @@ def convert(
     try:
         if not (folder / _SOURCE_FILE).is_file():
             Path(parent).mkdir(parents=True, exist_ok=True)
-            with _scratch.folder_in(parent) as work:
+            with _scratch.folder_in(Path(parent)) as work:
                 (work / "whole").mkdir(0o700)
                 _write(source, work / "whole", progress)
                 (work / "whole").rename(folder)

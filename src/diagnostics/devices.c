@@ -9,6 +9,7 @@
 #include "base/cpu.h"
 #include "base/mem.h"
 #include "call/context.h"
+#include "device/groups.h"
 #include "diagnostics/calls.h"
 #include "hw/place.h"
 
@@ -119,16 +120,18 @@ static json_t *row_json(const struct inventory *all, uint32_t index)
     char label[GM_DEVICE_LABEL_CHARS];
     struct gm_hw_place place = gm_hw_place_of(all->machine, info->pci);
     gm_device_label(label, &all->list, &all->list.devices[index]);
-    return json_pack(
-        "{s:s, s:s, s:s, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:b, s:b, s:b, s:o, s:o, s:s?, s:o}",
-        "device", label, "backend", info->backend, "id", info->id, "name", text_or_null(info->name),
-        "memory_bytes", (json_int_t)info->memory_bytes,
-        gm_device_is_processor(info) ? "threads" : "compute_units", (json_int_t)info->thread_count,
-        "driver", text_or_null(info->driver), "pci", text_or_null(info->pci), "package",
-        index_or_null(place.package), "numa_node", index_or_null(place.numa_node), "cpu_again",
-        (int)info->cpu_again, "ruled_out", (int)info->ruled_out, "tested", (int)row->tested,
-        "profiles", profiles_json(row), "native", text_or_null(cores_text(row)), "int8", row->int8,
-        "reason", text_or_null(row->reason));
+    return json_pack("{s:s, s:s, s:s, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:b, s:b, s:b, s:b, s:o, "
+                     "s:o, s:s?, s:o}",
+                     "device", label, "backend", info->backend, "id", info->id, "name",
+                     text_or_null(info->name), "memory_bytes", (json_int_t)info->memory_bytes,
+                     gm_device_is_processor(info) ? "threads" : "compute_units",
+                     (json_int_t)info->thread_count, "driver", text_or_null(info->driver), "pci",
+                     text_or_null(info->pci), "package", index_or_null(place.package), "numa_node",
+                     index_or_null(place.numa_node), "cpu_again", (int)info->cpu_again, "ruled_out",
+                     (int)info->ruled_out, "integrated", (int)gm_device_is_integrated(info),
+                     "tested", (int)row->tested, "profiles", profiles_json(row), "native",
+                     text_or_null(cores_text(row)), "int8", row->int8, "reason",
+                     text_or_null(row->reason));
 }
 
 static json_t *inventory_json(const struct inventory *all)

@@ -49,10 +49,19 @@ done
 ! grep 'slot .*cuda' well/market-house.log || fail "the trusted worker has had the GPU"
 ! tree/scripts/gpu-proof tree/bin/gradmill well 2>said.txt || fail "a folder is used twice"
 
+! tree/scripts/gpu-proof tree/bin/gradmill unnamed --device cuda:7 2>said.txt || fail "cuda:7 is taken"
+said 'cpu, cuda:0'
+
+# A proof that is stopped keeps the logs of the demo's processes.
+echo "demo mkdir \$6; echo so far >\$6/broker.log; kill -TERM \$PPID; sleep 1000" >fault
+! GM_FAKE_CUDA_DEVICES=0 tree/scripts/gpu-proof tree/bin/gradmill stopped >said.txt 2>&1 || fail "it was not stopped"
+[ -s stopped/market-broker.log ] || fail "the logs are lost: $(cat said.txt)"
+rm fault
+
 no_row well 'stand-in driver'
 cp -R well card
 sed -i 's/Fake 0/<b>A|100/; s/[.]fake//' card/devices.log
-tree/scripts/gpu-proof --table card >said.txt
+! tree/scripts/gpu-proof --table well card >said.txt || fail "the stand-in is in the table"
 said '^| ?b?A?100 (sm_89) | .*CUDA 13.0 | [0-9a-z]* | [1-9][0-9]* of [0-9]*, only relu | passed, 4 of 4 | exact-f32/1, int8/1, tensor24/2 | passed | passed |'
 echo 'train f32 exact-f32/1 0' >card/pins.txt
 no_row card 'another job'
@@ -60,7 +69,7 @@ no_row card 'another job'
 # The start-up test does not run this kernel, which only training needs.
 GM_FAKE_CUDA_WRONG=gm_k_reciprocal_count proof kernel hashes
 said 'exact-f32/1: FAILED, the hash is'
-[ -s kernel/gradients-f32.safetensors ] || fail "no gradients were kept"
+[ "$(echo kernel/*.safetensors)" = kernel/gradients-f32.safetensors ] || fail "not the first gradients were kept"
 GM_FAKE_CUDA_WRONG=gm_k_cached_tile_values proof answers decoding
 
 # Tensor cores that fail are emulated, so the right hash proves nothing about them.

@@ -23,7 +23,9 @@ def with_options(function, gpu):
     options_check(function, gpu=gpu)
     asked.append(gpu)
 
-    def get():
+    def get(timeout):
+        if gpu == "T4" and not list(pathlib.Path().glob("gpu-proof-*/H100")):
+            raise TimeoutError(timeout)  # This card is queued until a later one has been saved.
         if gpu == "L4":
             raise modal.exception.FunctionTimeoutError
         return function.local("tree", 0.05)

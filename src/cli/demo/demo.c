@@ -122,7 +122,9 @@ static enum gm_status workers_await(struct story *story, const struct gm_job_sou
                                     const struct gm_market_budget *budget,
                                     struct gm_market_quote *quoted, struct gm_error *err)
 {
-    for (;; gm_clock_wait_ms(10 * POLL_MS)) {
+    for (unsigned polls = 0;; gm_clock_wait_ms(10 * POLL_MS)) {
+        if (++polls == 40)
+            tell(story, "the workers are not ready yet; worker-1.log says what they wait for");
         GM_TRY(gm_market_quote_job(&story->demo.market, source, budget, quoted, err));
         if (quoted->device_count > story->demo.worker_count)
             return GM_OK;
