@@ -1,4 +1,4 @@
-"""Modal's own client accepts examples/cloud/modal_proof.py. Only Modal's service is replaced, by
+"""Modal's own client accepts examples/proof/modal_proof.py. Only Modal's service is replaced, by
 calls on this machine, and the clone by a tree whose proof is stopped at its time limit."""
 
 import contextlib
@@ -14,7 +14,7 @@ from unittest import mock
 
 import modal
 
-LAUNCHER = str(pathlib.Path("examples/cloud/modal_proof.py").resolve())
+LAUNCHER = str(pathlib.Path("examples/proof/modal_proof.py").resolve())
 options_check = modal.Function.with_options
 asked = []
 

@@ -169,9 +169,9 @@ def test_an_older_job_warns_and_leaves_nothing_of_an_earlier_result():
 
 def test_a_users_file_with_the_originals_name_stays():
     tiny.write("mine/chat_template.original.jinja", "mine")
-    for _ in ("into the user's folder", "over a result"):
-        train("mine", data={}, version=2)
-        assert Path("mine/chat_template.original.jinja").read_text() == "mine"
+    tiny.job(data={}, train={"seq": 256}, version=2)
+    assert "did not write it" in run("train", "job.json", "--out=mine", "--overwrite", code=4)[1]
+    assert Path("mine/chat_template.original.jinja").read_text() == "mine"
 
 
 def test_the_files_keep_their_bytes():

@@ -23,7 +23,8 @@ static bool is_partial_download_kept(uint64_t quota_bytes, uint64_t idle_ms)
     struct gm_folder blobs = gm_folder_new(), files = gm_folder_new();
     struct gm_blob_store *store;
     struct gm_deriver deriver;
-    char *path = gm_path_join(files.path, "part");
+    char *path = gm_path_join(files.path,
+                              "5ee15ee15ee15ee15ee15ee15ee15ee15ee15ee15ee15ee15ee15ee15ee15ee1");
     cr_assert_eq(gm_file_write(path, 0600, (struct gm_bytes){part, sizeof part}, NULL), GM_OK);
     cr_assert_eq(gm_blob_store_open(blobs.path, quota_bytes, &store, NULL), GM_OK);
     gm_deriver_init(&deriver, (struct gm_hub_source){.folder = files.path}, store, 1);

@@ -403,9 +403,10 @@ static enum gm_status story_tell(struct story *story, const struct gm_args *args
     story->demo.stop = &story->stop.asked;
     char command[GM_DEMO_PATH_MAX];
     (void)snprintf(command, sizeof command, "%s demo ", story->program);
-    gm_gpu_idle_tell(
-        args, (struct gm_device_notes){note_tell, story},
-        (struct gm_gpu_idle){.why = "the demo's default is the CPU", .command = command});
+    if (!gm_args_has(args, "--device"))
+        gm_gpu_idle_tell(
+            NULL, (struct gm_device_notes){note_tell, story},
+            (struct gm_gpu_idle){.why = "the demo's default is the CPU", .command = command});
     GM_TRY(gm_demo_stage(&story->demo, gm_args_value(args, "--dir"), err));
     enum gm_status status = gm_demo_start(&story->demo, err);
     if (status == GM_OK)

@@ -1,7 +1,7 @@
 """Runs scripts/gpu-proof on six of NVIDIA's architectures at Modal, side by side.
 
     pip install modal && modal setup
-    python examples/cloud/modal_proof.py [CARD...]
+    python examples/proof/modal_proof.py [CARD...]
 
 It uploads the clone's last commit, builds it once without a GPU, and saves a folder for each card.
 Modal's client accepts this file, but it has never run there: Modal's sandbox, its names and prices
