@@ -25,6 +25,7 @@ echo >>site/release.tar.gz
 said 'The download is damaged'
 said '^downloaded'
 
+# shellcheck disable=SC2016 # The stand-in expands it.
 printf '#!/bin/sh\ncd "${0%%/*}" && mkdir -p build/src && mv bin build/src/cli && echo built\n' >tree/run
 chmod +x tree/run
 tar -czf 'gradmill (1).tar.gz' -C tree .

@@ -95,7 +95,7 @@ data remove kept || fail "the dataset cannot be removed"
 # A column's name stays text on a terminal.
 printf 'person,\033[2J\302\233x,target\n1,2,0\n2,3,1\n' >odd.csv
 sed 's/"x"/"\\u001b[2J\\u009bx"/' policy.json >odd.json
-data add odd odd.csv --policy odd.json >/dev/null && data show | grep -qF '?[2J?x' || fail "a column's name is not shown as text"
+{ data add odd odd.csv --policy odd.json >/dev/null && data show | grep -qF '?[2J?x'; } || fail "a column's name is not shown as text"
 
 # A signal also ends a command that has gone on to follow its table.
 start follower data add table old.csv --policy policy.json --follow --dir site

@@ -66,9 +66,9 @@ finish TERM a
 leases() { "$gradmill" verify "$dir/a/receipts" --json >"$dir/receipts.json" 2>"$dir/receipts.log"; grep -o '"lease"' "$dir/receipts.json" | wc -l; }
 whole=$(leases)
 for file in "$dir"/a/receipts/*.cborseq; do head -c 5000 /dev/zero >>"$file"; done
-"$gradmill" verify "$dir/a/receipts" >/dev/null && [ "$(leases)" = "$whole" ] || fail "zeros hide the receipts"
+{ "$gradmill" verify "$dir/a/receipts" >/dev/null && [ "$(leases)" = "$whole" ]; } || fail "zeros hide the receipts"
 for at in 200 0; do
     for file in "$dir"/a/receipts/*.cborseq; do printf '\377\377' | dd of="$file" bs=1 seek=$at conv=notrunc 2>/dev/null; done
-    [ "$(leases)" -ge $((whole - 1)) ] && grep -q 'cborseq: .*all other tokens were checked' "$dir/receipts.log" ||
+    { [ "$(leases)" -ge $((whole - 1)) ] && grep -q 'cborseq: .*all other tokens were checked' "$dir/receipts.log"; } ||
         fail "damage at byte $at hides the receipts, or is not named"
 done

@@ -91,6 +91,7 @@ log=$dir/one-log
 address=$first
 port=$port_first
 rm "$dir"/broker/needs-* # It also does without the bucket or its own log.
-broker_start # The terms have moved with the state.
+# shellcheck disable=SC2119 # The terms have moved with the state.
+broker_start
 job_wait
 say "ok: the state moved to a file"

@@ -93,8 +93,8 @@ for _ in 1 2; do operate debit --from pay.csv >/dev/null || fail "the list canno
 day_begin 2031-04-10
 for period in 2031-03 2031-04 2031-03-01:2031-03-10; do
     set -- --from "${period%:*}" --to "${period#*:}" --json
-    "$gradmill" account "$@" >"laptop-$period.json" && "$gradmill" account --dir desk "$@" >"desk-$period.json" &&
-        ask account "$@" >"vision-$period.json" && operate account "$@" >"operator-$period.json" || fail "no statement for $period"
+    { "$gradmill" account "$@" >"laptop-$period.json" && "$gradmill" account --dir desk "$@" >"desk-$period.json" &&
+        ask account "$@" >"vision-$period.json" && operate account "$@" >"operator-$period.json"; } || fail "no statement for $period"
 done
 finish TERM broker
 /usr/bin/python3 "$examples/ledger.py" broker/log/public >ledger.txt || fail "the log does not add up"
