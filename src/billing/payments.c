@@ -31,9 +31,10 @@ static enum gm_status row_add(json_t *sums, json_t *row, struct gm_error *err)
     const json_t *before = json_object_get(sums, key);
     int failed = 0;
     for (size_t i = 0; i < AMOUNT_COUNT; i++)
-        failed |= json_object_set_new(
-            row, amounts[i],
-            json_integer((json_int_t)(row_nano(row, amounts[i]) + row_nano(before, amounts[i]))));
+        failed |=
+            json_object_set_new(row, amounts[i],
+                                json_integer((json_int_t)gm_u64_saturating_add(
+                                    row_nano(row, amounts[i]), row_nano(before, amounts[i]))));
     return failed == 0 && json_object_set(sums, key, row) == 0 ? GM_OK : gm_error_no_memory(err);
 }
 

@@ -123,7 +123,7 @@ static bool hashes_differ(const json_t *noted, const struct fingerprint *print)
            recorded_hash_differs(noted, "rows", print->rows);
 }
 
-enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char *base_folder,
+enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char *base_name,
                                       const char *adapter, struct gm_warnings *warnings,
                                       struct gm_error *err)
 {
@@ -144,7 +144,7 @@ enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char 
     struct gm_error why;
     (void)gm_error_set(
         &why, GM_INVALID,
-        "%.140s has other weights than the base model that %.80s was trained on%s", base_folder,
+        "%.140s has other weights than the base model that %.80s was trained on%s", base_name,
         adapter, norms ? "" : ": one of the two is quantized, or has another adapter merged in");
     if (warnings == NULL)
         return gm_error_set(err, GM_INVALID, "%s", why.text);

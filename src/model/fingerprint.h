@@ -18,9 +18,9 @@ enum gm_status gm_fingerprint_format(const struct gm_weights *base, uint32_t all
 void gm_fingerprint_disown(char text[static GM_FINGERPRINT_CHARS]);
 
 /* Returns GM_INVALID if the folder `adapter` has a fingerprint that does not match the base model
-   in `base_folder`. Where the user has chosen that base in place of the adapter's own, the caller
-   passes `warnings`, and a mismatch is only noted there. */
-enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char *base_folder,
+   that `base_name` names. Where the user has chosen that base in place of the adapter's own, the
+   caller passes `warnings`, and a mismatch is only noted there. */
+enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char *base_name,
                                       const char *adapter, struct gm_warnings *warnings,
                                       struct gm_error *err) GM_MUST_USE;
 

@@ -60,8 +60,9 @@ void gm_day_time_add(json_t *day, const char *reason, uint64_t passed_ms, uint64
         return;
     (void)snprintf(now, sizeof now, "%llu", (unsigned long long)(now_s / HOUR_S));
     hour = member_ensure(hours, now);
-    (void)json_object_set_new(
-        hour, reason, json_integer((json_int_t)(gm_json_count_get(hour, reason) + passed_ms)));
+    (void)json_object_set_new(hour, reason,
+                              json_integer((json_int_t)gm_u64_saturating_add(
+                                  gm_json_count_get(hour, reason), passed_ms)));
 }
 
 static void share_add(json_t *list, const char *reason, const char *phrase, uint64_t seconds)

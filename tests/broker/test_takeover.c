@@ -82,7 +82,7 @@ Test(takeover, paid_shards_outlast_a_restart_that_the_trusted_worker_returns_lat
     options.evaluate_every = 0;
     market_segments = GM_SEGMENTS_NEVER;
     market_open(&market, &options, 0);
-    for (uint8_t i = 0; i < options.shard_count; i++)
+    for (uint8_t i = 0; i < (uint8_t)options.shard_count; i++)
         cr_assert_eq(gm_desk_work(desk, HOUSE, &market.story.lab, 90 + i), GM_VERDICT_ACCEPTED);
     desk->config.segments = GM_SEGMENTS_ALWAYS;
     gm_desk_restart(desk);

@@ -96,7 +96,8 @@ int clGetDeviceInfo(const struct gpu *gpu, unsigned name, size_t room_bytes, voi
         {0x1032, exact, 8},             /* CL_DEVICE_DOUBLE_FP_CONFIG */
         {0x1035, 1, 4},                 /* CL_DEVICE_HOST_UNIFIED_MEMORY */
     };
-    const struct answer answer = {room_bytes, out, size_bytes};
+    struct answer answer = {room_bytes, out, NULL};
+    answer.size_bytes = size_bytes;
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
         if (numbers[i].name == name)
             return answer_give(answer, &numbers[i].value, numbers[i].size_bytes);
