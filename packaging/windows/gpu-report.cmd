@@ -26,7 +26,10 @@ find "cuda:0" %out%\devices.log >nul
 if not errorlevel 1 set device=cuda:0
 if defined GRADMILL_DEVICE set device=%GRADMILL_DEVICE%
 >%out%\device.txt echo %device%
-call :run kernels selftest --device %device% --report %out%\kernels.json %*
+rem Without --device, the report also says why no GPU was found.
+set named=
+if not %device%==gpus set named=--device %device%
+call :run kernels selftest %named% --report %out%\kernels.json %*
 call :tell kernels
 
 for /f "tokens=1,2" %%a in (%job%\pins.txt) do if %%a==base set base=%%b

@@ -32,3 +32,4 @@ tar -czf 'gradmill (1).tar.gz' -C tree .
 GM_FAKE_CUDA_DEVICES=0 cell_run || said 'no failure'
 said '^built'
 said '^zip: Failed: kernels, hashes, decoding, market'
+said '^kernels  *FAILED  *no GPU was found'
