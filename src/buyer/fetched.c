@@ -54,23 +54,6 @@ static float learning_rate_of(const struct gm_fetched *fetched, uint32_t step)
         gm_diloco_is_outer(recipe) ? gm_diloco_steps_after(&recipe->diloco, step + 1) - 1 : step);
 }
 
-/* Detects that loss.svg was not written because the disk is full, since the log writer reports no
-   failures. A log that fills the disk makes the next file fail too, but a failed plot frees its
-   space again. The plot is smaller than the log plus FRAME_BYTES. */
-static enum gm_status loss_plot_space_check(const char *dir, struct gm_error *err)
-{
-    enum { FRAME_BYTES = 8192 };
-    char drawing[GM_PATH_MAX] = "", log[GM_PATH_MAX] = "";
-    struct gm_disk disk;
-    gm_text_append(drawing, sizeof drawing, "%s/loss.svg", dir);
-    gm_text_append(log, sizeof log, "%s/log.jsonl", dir);
-    if (gm_path_exists(drawing) || gm_path_disk_space(dir, &disk, NULL) != GM_OK ||
-        disk.size_bytes == 0 || disk.available_bytes >= gm_path_size_bytes(log) + FRAME_BYTES)
-        return GM_OK;
-    return gm_error_because(err, GM_REASON_DISK_FULL,
-                            gm_error_set(err, GM_NO_SPACE, "%s: the disk has no room", drawing));
-}
-
 enum gm_status gm_fetched_log_write(const struct gm_fetched *fetched,
                                     const struct gm_reward_history *rewards, const char *dir,
                                     struct gm_error *err)
@@ -94,8 +77,11 @@ enum gm_status gm_fetched_log_write(const struct gm_fetched *fetched,
         gm_loss_log_step(&log, updates, figures);
         gm_loss_log_validation_reward(&log, updates);
     }
-    gm_loss_log_close(&log, dir, fetched->recipe.name);
-    return loss_plot_space_check(dir, err);
+    if (gm_loss_log_close(&log, dir, fetched->recipe.name))
+        return GM_OK;
+    return gm_error_because(
+        err, GM_REASON_DISK_FULL,
+        gm_error_set(err, GM_NO_SPACE, "%s/log.jsonl: the disk has no room", dir));
 }
 
 /* Collects the facts for the result's files. A GRPO job's losses are left out, since they say

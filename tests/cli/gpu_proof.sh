@@ -70,7 +70,10 @@ no_row card 'another job'
 GM_FAKE_CUDA_WRONG=gm_k_reciprocal_count proof kernel hashes
 said 'exact-f32/1: FAILED, the hash is'
 [ "$(echo kernel/*.safetensors)" = kernel/gradients-f32.safetensors ] || fail "not the first gradients were kept"
-GM_FAKE_CUDA_WRONG=gm_k_cached_tile_values proof answers decoding
+# shellcheck disable=SC2016 # The program's wrapper expands it.
+echo 'generate set -- "$@" --seed 5' >fault
+proof answers decoding
+said '0 of 8 answers'
 
 # Tensor cores that fail are emulated, so the right hash proves nothing about them.
 GM_FAKE_CUDA_TENSOR_BITS_OFF=1 proof bits kernels
@@ -81,10 +84,10 @@ proof crash decoding
 said 'crash by SIGSEGV'
 
 echo "selftest sleep 1000 & echo \$! >$folder/sleeper; wait" >fault
-proof hang kernels --limit 120
-said 'hang, stopped after 120 s'
+proof hang kernels --limit 90
+said 'hang, stopped after 90 s'
 ! grep -qs '^State:.*sleeping' "/proc/$(cat sleeper)/status" || fail "the hung command's child lives on"
 
 kill "$server"
 HF_HOME=$folder/empty proof offline 'hashes decoding'
-said 'the model could not be downloaded'
+said 'the model could not be downloaded: exit code [1-9]; .*gradmill pull'

@@ -734,6 +734,8 @@ class Forgeries(Case):
         checkpoint = Path("model/state/checkpoint.cbor")
         checkpoint.write_bytes(checkpoint.read_bytes().replace(*map(bytes.fromhex, hashes)))
         tiny.write("model/state/states.json", {"states": notes(record_of("honest"))["states"]})
+        for folder in [Path("model/best"), *Path("model").glob("checkpoint-*")]:
+            shutil.rmtree(folder)
         self.train("model", "--resume")
         self.differs("model", [step // 31 * 31, step // 31 * 31 + 31], *BYTES)
 

@@ -25,11 +25,11 @@ enlarge() { mount -o "remount,size=$1k" "$mounted"; }
 submit() { start submit submit "$@" --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"; }
 
 submit "$dir/job.json" --out "$mounted/model"
-until_true waits_for submitted-job.json
+until_true waits_for config.json
 enlarge 24 # less than the weights alone
 until_true waits_for 'no room for another'
 enlarge $(($(du -sk "$mounted" | cut -f 1) + $(wc -c <"$dir/alone-job/model.safetensors") / 1024 + 4))
-until_true waits_for README.md
+until_true waits_for '\(README.md\|provenance.json\)'
 enlarge 1024
 finish 0 submit
 [ "$code" -eq 0 ] || fail "submit ended with $code"

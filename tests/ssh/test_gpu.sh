@@ -29,7 +29,7 @@ train_alone job
 laptop train job.json --vouch --ssh gpu --out model
 [ "$code" = 0 ] || fail "the job has ended with $code"
 says "params  $alone"
-says 'untrusted key'
+says 'vouched key'
 
 host_make shared "$card GM_FAKE_CUDA_DEVICES=2"
 host_own shared

@@ -99,9 +99,10 @@ void gm_loss_log_open(struct gm_loss_log *log, const char *folder, uint32_t step
     gm_buf_init(&old, SIZE_MAX);
     kept_lines_read(log, step, &old);
     const unsigned flags = GM_FILE_WRITE | GM_FILE_CREATE | GM_FILE_APPEND | GM_FILE_STDIO;
-    if (gm_file_write(log->path, 0644, gm_buf_view(&old), NULL) != GM_OK ||
-        gm_file_open(log->path, flags, &log->file, NULL) != GM_OK)
-        log->file = NULL;
+    enum gm_status status = gm_file_write(log->path, 0644, gm_buf_view(&old), NULL);
+    if (status == GM_OK)
+        status = gm_file_open(log->path, flags, &log->file, NULL);
+    log->lacked_room = status == GM_NO_SPACE;
     gm_buf_fini(&old);
     log->events = gm_event_file_open(folder, step);
 }
@@ -364,26 +365,35 @@ static void drawing_make(struct gm_buf *out, const struct curve *curve, const ch
     gm_plot_put(out, "</g>\n</svg>\n");
 }
 
-void gm_loss_log_close(struct gm_loss_log *log, const char *folder, const char *name)
+static bool is_cut_short(struct gm_file *file)
+{
+    return file != NULL && ferror(gm_file_stdio(file));
+}
+
+bool gm_loss_log_close(struct gm_loss_log *log, const char *folder, const char *name)
 {
     struct curve curve;
     struct gm_buf out;
+    bool lacked_room = log->lacked_room || is_cut_short(log->file) || is_cut_short(log->events);
     gm_file_close(&log->file);
     gm_file_close(&log->events);
     if (log->path == NULL)
-        return;
+        return true;
     curve_read(log, &curve);
     char *path = gm_path_join(folder, "loss.svg");
     gm_buf_init(&out, 1 << 20);
     if (path != NULL && curve.high > curve.low) {
         drawing_make(&out, &curve, name);
-        const bool whole = out.status == GM_OK;
-        if (!whole || gm_file_write(path, 0644, gm_buf_view(&out), NULL) != GM_OK)
+        const enum gm_status status =
+            out.status == GM_OK ? gm_file_write(path, 0644, gm_buf_view(&out), NULL) : out.status;
+        if (status != GM_OK)
             gm_path_discard(path);
+        lacked_room = lacked_room || status == GM_NO_SPACE;
     }
     gm_buf_fini(&out);
     gm_mem_free(path);
     gm_mem_free(curve.entries);
     gm_mem_free(log->path);
     *log = (struct gm_loss_log){0};
+    return !lacked_room;
 }

@@ -19,7 +19,8 @@ struct gm_loss_log {
     struct gm_file *events;
     float loss_start; /* the validation loss of step 0 in a resumed run's log, or NaN */
     bool evaluated;   /* The resumed log ends with the evaluation of its last step. */
-    bool rounds;      /* Steps are DiLoCo's rounds. The caller sets this after opening. */
+    bool lacked_room;
+    bool rounds; /* Steps are DiLoCo's rounds. The caller sets this after opening. */
     /* GRPO's rewards, or NULL. The caller sets this after opening. */
     const struct gm_reward_history *rewards;
 };
@@ -57,7 +58,8 @@ void gm_loss_log_evaluation(const struct gm_loss_log *log, uint32_t step, float 
                             const struct gm_rewards *rewards);
 /* Logs GRPO's evaluation after `step` steps, if the reward history has one. */
 void gm_loss_log_validation_reward(const struct gm_loss_log *log, uint32_t step);
-/* Closes the log, and plots it in loss.svg with `name` as the title. */
-void gm_loss_log_close(struct gm_loss_log *log, const char *folder, const char *name);
+/* Closes the log, and plots it in loss.svg with `name` as the title. Returns false if a file
+   is incomplete or missing because the disk was full. */
+bool gm_loss_log_close(struct gm_loss_log *log, const char *folder, const char *name);
 
 #endif
