@@ -43,7 +43,7 @@ struct gm_device_info {
     /* It is the machine's own processor, which backend cpu offers as well: not chosen unless asked
        for by name. False of backend cpu itself. */
     bool cpu_again;
-    bool ruled_out; /* Its driver says that it lacks something that exact results need. */
+    bool ruled_out; /* The driver says that the device cannot compute exact results. */
     /* Of two GPUs of one backend, the faster has the higher rank. OpenCL's integrated ones have 0.
      */
     uint64_t speed_rank;

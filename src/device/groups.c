@@ -28,7 +28,7 @@ static bool is_usable_card(const struct gm_device_info *info)
     return !gm_device_is_processor(info) && !gm_device_is_integrated(info) && !info->ruled_out;
 }
 
-/* Of two drivers for one GPU, the first may be the one that is ruled out. */
+/* A GPU may have two drivers, of which only the first is ruled out. */
 static const struct gm_device_info *best_driver_find(const struct gm_device_list *list,
                                                      const struct gm_device_info *first)
 {

@@ -69,7 +69,7 @@ static enum gm_status rows_hash(const struct gm_weights *base, char hex[static G
         if (desc->rank < 2 || (desc->rank == 2 && desc->dims[0] != tallest))
             continue;
         const uint64_t width = gm_tensor_count(desc) / desc->dims[0];
-        /* Of experts that are stored apart, the entry is only the first one's. */
+        /* The entry covers only the first expert if the file stores them apart. */
         const uint64_t row_count = base->params[i].stack.members > 0 ? 1 : desc->dims[0];
         struct gm_weight published;
         GM_TRY(gm_weight_open(base->file, base->params[i].entry, &published, err));

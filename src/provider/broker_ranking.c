@@ -17,7 +17,7 @@ struct candidate {
     const char *line;
     size_t index; /* The line has this place among those that were given. */
     struct gm_join_line broker;
-    struct gm_error problem; /* Its status is GM_OK if the broker has answered. */
+    struct gm_error problem; /* The status is GM_OK if the broker has answered. */
     struct gm_prospect prospect;
     struct gm_market_terms terms;
     double busy_share, full_per_day, expected_per_day;

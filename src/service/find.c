@@ -115,8 +115,8 @@ void gm_service_end_note(const char *folder, const char *why, uint64_t now_s)
 {
     char path[GM_PATH_MAX], when[GM_TEXT_TIME_CHARS], line[GM_ERROR_TEXT_SIZE] = "";
     struct gm_error ignored;
-    if (!worker_has_run(folder) || gm_own_file_check(gm_service_path_in(path, folder, END_NOTE),
-                                                     "ended at *", &ignored) != GM_OK)
+    if (!worker_has_run(folder) ||
+        gm_own_file_check(gm_path_make(path, folder, END_NOTE), "ended at *", &ignored) != GM_OK)
         return;
     gm_path_discard(path);
     if (why == NULL)
@@ -131,7 +131,7 @@ bool gm_service_end_read(const char *folder, char out[static GM_ERROR_TEXT_SIZE]
     struct gm_buf line;
     gm_buf_init(&line, GM_ERROR_TEXT_SIZE);
     out[0] = '\0';
-    if (gm_file_read(gm_service_path_in(path, folder, END_NOTE), &line, NULL) == GM_OK)
+    if (gm_file_read(gm_path_make(path, folder, END_NOTE), &line, NULL) == GM_OK)
         gm_plain_copy(out, GM_ERROR_TEXT_SIZE, gm_buf_view(&line));
     gm_buf_fini(&line);
     return out[0] != '\0';

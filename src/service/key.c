@@ -17,10 +17,9 @@ enum gm_status gm_service_key_change_check(const char *folder, struct gm_device_
     struct gm_key_public before;
     struct gm_key key;
     struct gm_error why;
-    if (gm_key_public_load(&before, gm_service_path_in(public, folder, "worker.key.pub"), &why) !=
-        GM_OK)
+    if (gm_key_public_load(&before, gm_path_make(public, folder, "worker.key.pub"), &why) != GM_OK)
         return GM_OK;
-    const bool lost = !gm_path_exists(gm_service_path_in(path, folder, "worker.key"));
+    const bool lost = !gm_path_exists(gm_path_make(path, folder, "worker.key"));
     GM_TRY(gm_join_key_ensure(path, &key, err));
     const struct gm_key_public now = key.public_key;
     gm_key_wipe(&key);
@@ -34,7 +33,7 @@ enum gm_status gm_service_key_change_check(const char *folder, struct gm_device_
                           "Earlier pay and the payout address stay with the key %s (%s). To use it "
                           "again, put its file back as worker.key and restart the worker.",
                           hex, name);
-    if (gm_key_public_save(&before, gm_service_path_in(path, folder, name), &why) != GM_OK ||
+    if (gm_key_public_save(&before, gm_path_make(path, folder, name), &why) != GM_OK ||
         gm_key_public_save(&now, public, &why) != GM_OK)
         gm_device_message_log(notes, "%s", why.text);
     return GM_OK;
@@ -48,10 +47,10 @@ static enum gm_status key_copy_to_new_folder(struct gm_service *service, const c
     char earlier[GM_PATH_MAX], path[GM_PATH_MAX];
     struct gm_key key, other;
     if (!gm_service_user_folder_find(earlier) || gm_path_is_same(earlier, folder) ||
-        !gm_path_exists(gm_service_path_in(service->key, earlier, "worker.key")))
+        !gm_path_exists(gm_path_make(service->key, earlier, "worker.key")))
         return GM_OK;
     GM_TRY(gm_key_load(&key, service->key, err));
-    enum gm_status status = gm_key_save(&key, gm_service_path_in(path, folder, "worker.key"), err);
+    enum gm_status status = gm_key_save(&key, gm_path_make(path, folder, "worker.key"), err);
     const struct gm_key_public kept = key.public_key;
     gm_key_wipe(&key);
     if (status != GM_OK && status != GM_EXISTS)
@@ -66,9 +65,8 @@ static enum gm_status key_copy_to_new_folder(struct gm_service *service, const c
     gm_key_wipe(&other);
     if (!same)
         return gm_service_option_set(&service->args, "--key",
-                                     gm_service_path_in(service->paths[1], earlier, "worker.key"),
-                                     err);
-    return gm_path_exists(gm_service_path_in(path, folder, "worker.key.pub"))
+                                     gm_path_make(service->paths[1], earlier, "worker.key"), err);
+    return gm_path_exists(gm_path_make(path, folder, "worker.key.pub"))
                ? GM_OK
                : gm_key_public_save(&kept, path, err);
 }
@@ -109,8 +107,8 @@ static enum gm_status first_key_take(struct gm_service *service, const char *fol
     struct gm_config tried;
     struct gm_key key;
     enum gm_status status = GM_OK;
-    if (gm_path_exists(gm_service_path_in(path, folder, "worker.key")) ||
-        gm_path_exists(gm_service_path_in(public, folder, "worker.key.pub")))
+    if (gm_path_exists(gm_path_make(path, folder, "worker.key")) ||
+        gm_path_exists(gm_path_make(public, folder, "worker.key.pub")))
         return GM_OK;
     const bool found =
         (gm_service_worker_read(GM_WORKER_DEFAULT_FOLDER, &tried, err) == GM_OK &&
@@ -144,7 +142,7 @@ enum gm_status gm_service_key_make(struct gm_service *service, struct gm_error *
         return GM_OK;
     }
     GM_TRY(first_key_take(service, folder, err));
-    const bool existed = gm_path_exists(gm_service_path_in(service->key, folder, "worker.key"));
+    const bool existed = gm_path_exists(gm_path_make(service->key, folder, "worker.key"));
     GM_TRY(gm_service_key_change_check(folder, service->notes, err));
     if (existed)
         return GM_OK;
@@ -156,7 +154,7 @@ enum gm_status gm_service_key_make(struct gm_service *service, struct gm_error *
         return GM_OK;
     return gm_service_command(GM_WORDS("chown", "--no-dereference", service->manager->user,
                                        service->key,
-                                       gm_service_path_in(public, folder, "worker.key.pub")),
+                                       gm_path_make(public, folder, "worker.key.pub")),
                               err);
 }
 

@@ -44,13 +44,6 @@ bool gm_service_folder_find(char out[static GM_PATH_MAX])
            gm_path_exists(GM_SERVICE_RUNTIME_FOLDER);
 }
 
-const char *gm_service_path_in(char out[static GM_PATH_MAX], const char *folder, const char *name)
-{
-    out[0] = '\0';
-    gm_text_append(out, GM_PATH_MAX, "%s/%s", folder, name);
-    return out;
-}
-
 enum gm_status gm_service_path_absolute(const char *path, char out[static GM_PATH_MAX],
                                         struct gm_error *err)
 {

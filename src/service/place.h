@@ -44,8 +44,6 @@ enum gm_status gm_service_program_find(const char *called, char out[static GM_PA
 /* Finds the path of a file in the folder of the running program. */
 enum gm_status gm_service_sibling_path(const char *name, char out[static GM_PATH_MAX],
                                        struct gm_error *err) GM_MUST_USE;
-/* Writes the path of `name` in `folder`, and returns `out`. */
-const char *gm_service_path_in(char out[static GM_PATH_MAX], const char *folder, const char *name);
 /* Makes a path absolute without following its links. */
 enum gm_status gm_service_path_absolute(const char *path, char out[static GM_PATH_MAX],
                                         struct gm_error *err) GM_MUST_USE;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/file.h"
 #include "base/json/json_get.h"
 #include "base/text.h"
 #include "base/text_view.h"
@@ -86,7 +87,7 @@ json_t *gm_service_status_json(void)
     struct gm_buf env;
     gm_buf_init(&env, GM_SERVICE_FILE_BYTES);
     if (is_system)
-        (void)gm_service_path_in(path, folder, "worker.env");
+        (void)gm_path_make(path, folder, "worker.env");
     const bool readable =
         (is_system || gm_service_config_path(GM_SERVICE_ENV, path, &ignored) == GM_OK) &&
         gm_service_env_read(path, &env, &ignored) == GM_OK;

@@ -31,9 +31,10 @@ struct gm_broker_runner_config {
     const char *http_address;      /* of the status page (web/http.h); NULL: there is none */
     bool public_log;               /* /log/ needs no token */
     bool public_page;              /* nor does the page for providers */
-    const char *public_address;    /* of the broker, as that page gives it; NULL: `address` */
-    const char *http_token;        /* Clients of that page must send it. */
-    size_t files_max;              /* that this process may have open; 0: no limit */
+    /* That page gives this address for the broker, or `address` if it is NULL. */
+    const char *public_address;
+    const char *http_token; /* Clients of that page must send it. */
+    size_t files_max;       /* that this process may have open; 0: no limit */
     const struct gm_log *log;
     const atomic_bool *stop; /* ends the wait of gm_broker_runner_new; NULL: nothing does */
 };

@@ -22,7 +22,7 @@ struct gm_demo {
     uint64_t worker_count;
     uint64_t steps;
     uint64_t seed;
-    const char *device; /* of the workers and the liar */
+    const char *device; /* The workers and the liar share this device. */
     bool json;
     atomic_bool *stop; /* the user has asked for it, or the broker has died */
     char address[64];

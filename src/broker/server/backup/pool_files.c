@@ -1,20 +1,12 @@
 #include "broker/server/backup/pool_files.h"
 
 #include "base/file.h"
-#include "base/text.h"
 #include "broker/server/backup/link_tree.h"
 #include "trust/key.h"
 
-static const char *path_of(char out[static GM_PATH_MAX], const char *folder, const char *name)
-{
-    out[0] = '\0';
-    gm_text_append(out, GM_PATH_MAX, "%s/%s", folder, name);
-    return out;
-}
-
 static bool is_pool(const char *folder)
 {
-    return gm_path_exists(path_of((char[GM_PATH_MAX]){0}, folder, "up.json"));
+    return gm_path_exists(gm_path_make((char[GM_PATH_MAX]){0}, folder, "up.json"));
 }
 
 static enum gm_status key_read(const char *path, struct gm_key_public *out, struct gm_error *err)
@@ -30,8 +22,8 @@ enum gm_status gm_pool_files_check(const char *from, const char *to, struct gm_e
 {
     char there[GM_PATH_MAX], here[GM_PATH_MAX];
     struct gm_key_public keys[2];
-    if (!is_pool(from) || !gm_path_exists(path_of(there, from, "broker.key")) ||
-        !gm_path_exists(path_of(here, to, "broker.key")))
+    if (!is_pool(from) || !gm_path_exists(gm_path_make(there, from, "broker.key")) ||
+        !gm_path_exists(gm_path_make(here, to, "broker.key")))
         return GM_OK;
     GM_TRY(key_read(there, &keys[0], err));
     GM_TRY(key_read(here, &keys[1], err));
