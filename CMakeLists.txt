@@ -1,5 +1,14 @@
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
+list(PREPEND CMAKE_PROGRAM_PATH ${CMAKE_CURRENT_SOURCE_DIR}/build-toolchain/bin) # see scripts/toolchain
 project(gradmill VERSION 0.1.0 LANGUAGES C)
+
+# The sources are C23. clang builds for Windows and for libFuzzer.
+set(oldest_GNU 16)
+set(oldest_Clang 22)
+if(NOT CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL "${oldest_${CMAKE_C_COMPILER_ID}}")
+  message(FATAL_ERROR "${CMAKE_C_COMPILER} is of version ${CMAKE_C_COMPILER_VERSION}, but Gradmill needs GCC ${oldest_GNU} "
+    "or clang ${oldest_Clang}. Name such a compiler in CC, and delete ${CMAKE_BINARY_DIR}/CMakeCache.txt, which keeps the old one.")
+endif()
 
 set(GM_TESTS AUTO CACHE STRING "build the tests: AUTO (where Criterion is found), ON or OFF")
 set_property(CACHE GM_TESTS PROPERTY STRINGS AUTO ON OFF)
@@ -28,7 +37,7 @@ endif()
 
 # `pip install .` builds for this machine alone, unless it is told otherwise. All architectures take half an hour.
 if(SKBUILD AND NOT GM_PORTABLE AND NOT DEFINED GM_CUDA_ARCHITECTURES AND NOT GM_CUDA STREQUAL "OFF")
-  execute_process(COMMAND ${CMAKE_COMMAND} -E env "GM_NVCC=${GM_NVCC}" sh ${PROJECT_SOURCE_DIR}/scripts/cuda-here
+  execute_process(COMMAND sh ${PROJECT_SOURCE_DIR}/scripts/cuda-here ENVIRONMENT "GM_NVCC=${GM_NVCC}"
     OUTPUT_VARIABLE here OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_VARIABLE advice)
   if(advice)
     message(WARNING "${advice}")

@@ -9,9 +9,14 @@
 # Layering is enforced by the compiler: every layer is reachable only through an include root of
 # its own that holds nothing but a link to its folder, and a target sees the roots of what it links.
 
-set(CMAKE_C_STANDARD 17)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
+# Only tests use C++.
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_STANDARD_REQUIRED ON)
+set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON) # the layers go into the shared library, too
 if(NOT CMAKE_BUILD_TYPE)
@@ -48,13 +53,9 @@ target_compile_options(gm_options INTERFACE
   -ffp-contract=off -fno-math-errno -fno-strict-aliasing -fvisibility=hidden -pipe)
 target_compile_definitions(gm_options INTERFACE _POSIX_C_SOURCE=200809L _DEFAULT_SOURCE)
 target_link_libraries(gm_options INTERFACE Threads::Threads m)
-# Where gcc 11 specializes a function, it checks an array parameter's size against the wrong argument.
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 12)
-  target_compile_options(gm_options INTERFACE -Wno-stringop-overflow -Wno-stringop-overread)
-endif()
 if(GM_FUZZ)
   if(NOT CMAKE_C_COMPILER_ID STREQUAL "Clang")
-    message(FATAL_ERROR "GM_FUZZ needs clang: set CC=clang")
+    message(FATAL_ERROR "GM_FUZZ needs clang: set CC=clang-22")
   endif()
   set(GM_SANITIZE "fuzzer-no-link,address,undefined")
 endif()
@@ -88,6 +89,16 @@ function(gm_library)
   add_library(${A_NAME} STATIC ${A_SOURCES})
   gm_include_root(${A_NAME} ${A_FOLDER} PUBLIC)
   target_link_libraries(${A_NAME} PUBLIC gm_options ${A_DEPENDS} PRIVATE ${A_PRIVATE})
+endfunction()
+
+# Sets a variable to C text that stands for a file's bytes in an initializer. The text names the file's hash, since
+# ccache 4.7 does not notice when an embedded file changes.
+function(gm_embed variable file)
+  cmake_path(ABSOLUTE_PATH file)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  file(SHA256 ${file} hash)
+  set(${variable} "\n#embed \"${file}\" suffix(,) /* ${hash} */\n")
+  return(PROPAGATE ${variable})
 endfunction()
 
 # The instruction levels of this architecture. Which of them runs is decided at run time.

@@ -1,7 +1,7 @@
 # Reports all missing system packages in one error, since `pip install` builds without running
 # scripts/install-deps first.
 function(gm_needs_check)
-  set(modules libsodium hwloc sqlite3 jansson>=2.13 libcbor zlib libmd yaml-0.1)
+  set(modules libsodium hwloc sqlite3 jansson>=2.14 libcbor zlib libmd yaml-0.1)
   set(packages libsodium-dev libhwloc-dev libsqlite3-dev libjansson-dev libcbor-dev zlib1g-dev libmd-dev
     libyaml-dev)
   set(missing)
@@ -36,11 +36,7 @@ pkg_check_modules(CBOR REQUIRED IMPORTED_TARGET libcbor)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(MD REQUIRED IMPORTED_TARGET libmd)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson>=2.13)
-if(JANSSON_VERSION VERSION_LESS 2.14)
-  set_property(TARGET PkgConfig::JANSSON APPEND PROPERTY INTERFACE_COMPILE_OPTIONS
-    "SHELL:-include ${PROJECT_SOURCE_DIR}/cmake/jansson_2_13.h")
-endif()
+pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson>=2.14)
 
 # nng has no pkg-config file in Debian 12, and a different one in Debian 13, so its library and
 # header are looked up directly.

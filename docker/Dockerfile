@@ -10,7 +10,9 @@ FROM nvidia/cuda:12.9.1-devel-ubuntu24.04 AS cuda
 
 FROM debian:12-slim AS build
 WORKDIR /src
-COPY scripts/install-deps scripts/nvcc.sh scripts/
+# With micromamba, install-deps fetches the GCC and the CMake that Debian lacks.
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY scripts/install-deps scripts/conda-create scripts/nvcc.sh scripts/toolchain scripts/
 RUN --mount=type=bind,from=cuda,source=/usr/local/cuda-12.9,target=/usr/local/cuda \
     scripts/install-deps --dist
 COPY . .

@@ -1,5 +1,5 @@
 /* The words in which kernels and their maths are written, so that one text means the same bits as
-   C17, OpenCL C 1.2 and CUDA. This is the only file that asks which of the three it is in.
+   C23, OpenCL C 1.2 and CUDA. This is the only file that asks which of the three it is in.
 
    A kernel is written once, for one work-item:
 
@@ -212,7 +212,7 @@ GM_FN float gm_bits_f32(gm_u32 bits)
     return __uint_as_float(bits);
 }
 
-#else /* C17, compiled with -ffp-contract=off */
+#else /* C23, compiled with -ffp-contract=off */
 
 #include <float.h>
 #include <math.h> /* fmaf and sqrtf, which IEEE 754 defines to the last bit; nothing else */

@@ -104,7 +104,7 @@ check_zip() { # ZIP
 }
 
 check_fuzz() { # SECONDS
-    suite "fuzzing" build-fuzz fuzz "" -DGM_FUZZ=ON -DCMAKE_C_COMPILER=clang -DGM_FUZZ_SECONDS="$1"
+    suite "fuzzing" build-fuzz fuzz "" -DGM_FUZZ=ON -DCMAKE_C_COMPILER=clang-22 -DGM_FUZZ_SECONDS="$1"
 }
 
 check_quick() {

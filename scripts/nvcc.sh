@@ -4,6 +4,7 @@
 
 # Every compilation by nvcc takes these flags; cmake/cuda.cmake reads the line below. g++ defines _GNU_SOURCE, under which
 # glibc 2.41 and later declare sinpi, cospi or rsqrt in another way than the headers of toolkits before 13.2 do.
+# The kernels need no newer C++, and old cards and drivers need toolkits that know none.
 nvcc_flags="-std=c++17 -U_GNU_SOURCE -D_DEFAULT_SOURCE"
 
 # Prints a field of nvidia-smi for each GPU. WSL2's folder is added because sudo drops it from PATH.

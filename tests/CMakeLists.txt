@@ -16,7 +16,7 @@ endif()
 include(CheckLinkerFlag)
 check_linker_flag(C -fuse-ld=lld GM_HAS_LLD)
 if(GM_HAS_LLD)
-  add_link_options(-fuse-ld=lld)
+  set(CMAKE_LINKER_TYPE LLD)
 endif()
 
 # One folder per layer. gm_test_kit carries tests/gm_test.h: Criterion, or a plain runner under TSan.

@@ -4,7 +4,6 @@
 #ifndef GM_TRIALS_H
 #define GM_TRIALS_H
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

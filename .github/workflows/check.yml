@@ -31,6 +31,9 @@ jobs:
           path: ${{ env.GM_CHECK_CACHE }}
           key: check-${{ github.sha }}
           restore-keys: check-
+      - uses: mamba-org/setup-micromamba@v2 # for GCC and CMake
+        with:
+          init-shell: none
       - run: ./run check --landing
       - uses: actions/upload-artifact@v6
         if: failure()
@@ -63,17 +66,16 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2 # for GCC and CMake
+        with:
+          init-shell: none
       - run: ./run demo
       - run: ./run check
-  ubuntu-other: # The same on the oldest and the newest Ubuntu, in containers, since GitHub retires its runners early.
-    strategy:
-      fail-fast: false
-      matrix:
-        release: [jammy, resolute] # 22.04 and 26.04
+  ubuntu-newest: # The same on Ubuntu 26.04, in a container.
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     container:
-      image: buildpack-deps:${{ matrix.release }}-scm
+      image: buildpack-deps:resolute-scm
       options: --init
     env:
       GIT_CONFIG_COUNT: 1
@@ -83,6 +85,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2 # for GCC and CMake
+        with:
+          init-shell: none
       - run: ./run demo
       - run: ./run check
       - name: Fetch nvcc, and compile the kernels with this system's glibc and g++

@@ -17,6 +17,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2 # for GCC and CMake
+        with:
+          init-shell: none
       - run: ./run ${{ matrix.verb }} --cuda
       - uses: actions/upload-artifact@v6
         with:

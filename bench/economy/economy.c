@@ -12,7 +12,6 @@
    The exit code is 1 if a dishonest strategy beats honest work under any seed. */
 #include <inttypes.h>
 #include <math.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 

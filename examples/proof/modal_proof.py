@@ -48,7 +48,7 @@ def image_make(clone: str, cards: list[str]) -> modal.Image:
     """GM_GPUS makes the build fetch nvcc, and compile for these cards and a driver of 580."""
     gpus = ",".join(str(CARDS[card]) for card in cards)
     return (
-        modal.Image.debian_slim()
+        modal.Image.micromamba()  # With it, the build fetches GCC and CMake.
         .apt_install("git")
         .pip_install("torch==2.16.0", "transformers==5.27.1", "peft==0.22.0", "bitsandbytes==0.51.0")
         .add_local_dir(clone, "/gradmill", copy=True)

@@ -113,14 +113,14 @@ GM_TC_INLINE gm_tc_f32 gm_tc_broadcast(const float *x)
    infinities and NaN, of absent terms, and of zeros that have no exponent are so extreme that they
    can be recognized even in a sum of two exponents. */
 struct gm_tc_line {
-    _Alignas(64) float value[GM_TC_COLUMNS];
-    _Alignas(32) int16_t exponent[GM_TC_COLUMNS];
+    alignas(64) float value[GM_TC_COLUMNS];
+    alignas(32) int16_t exponent[GM_TC_COLUMNS];
 };
 
 /* Sixteen operands from a row of A, encoded as in gm_tc_line. Each exponent is stored in both
    halves of a 32-bit word, so that it can be broadcast to a vector of 16-bit lanes. */
 struct gm_tc_row {
-    _Alignas(64) float value[GM_TC_TERMS];
+    alignas(64) float value[GM_TC_TERMS];
     uint32_t exponent[GM_TC_TERMS];
 };
 

@@ -8,7 +8,7 @@
 /* Instruction levels that code is written for. A level implies those before it on the same
    architecture. */
 enum gm_cpu_level {
-    GM_CPU_SCALAR, /* plain C17 */
+    GM_CPU_SCALAR, /* plain C */
     GM_CPU_NEON,   /* arm64 Advanced SIMD with FMA */
     GM_CPU_AVX2,   /* AVX2 and FMA3 */
     GM_CPU_AVX512, /* AVX-512 F, VL, BW, DQ */

@@ -7,7 +7,7 @@
 
 enum { NAP_MS = 20 };
 
-static _Thread_local const struct gm_guest *current;
+static thread_local const struct gm_guest *current;
 
 void gm_guest_enter(const struct gm_guest *guest)
 {

@@ -5,7 +5,6 @@
 #define GM_BASE_GUEST_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 struct gm_guest {
     /* If set, compute threads run only when the CPU is otherwise idle. Other threads keep their

@@ -2,8 +2,6 @@
 #ifndef GM_BASE_LINUX_ONLY_H
 #define GM_BASE_LINUX_ONLY_H
 
-#include <stdbool.h>
-
 #include "base/status.h"
 
 /* Error messages use this when their advice depends on the system's shell and tools. */

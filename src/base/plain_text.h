@@ -3,7 +3,6 @@
 #ifndef GM_BASE_PLAIN_TEXT_H
 #define GM_BASE_PLAIN_TEXT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -4,7 +4,6 @@
 #ifndef GM_BASE_RETRY_H
 #define GM_BASE_RETRY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"

@@ -5,7 +5,6 @@
 #ifndef GM_BASE_STOP_RULE_H
 #define GM_BASE_STOP_RULE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { GM_STOP_REPEAT_MS = 2000 };

@@ -25,7 +25,7 @@ enum {
     DISPUTE_UNSTAGED = 1,     /* This phase marks a dispute from before there were stages. */
 };
 
-__extension__ typedef unsigned __int128 wide;
+typedef unsigned _BitInt(128) wide;
 
 /* ---- jobs and segments ---- */
 

@@ -9,7 +9,7 @@
 #include "broker/state/segment/dispute_records.h"
 #include "broker/state/table.h"
 
-__extension__ typedef unsigned __int128 wide;
+typedef unsigned _BitInt(128) wide;
 
 /* ---- fees ---- */
 

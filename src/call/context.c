@@ -12,7 +12,7 @@
 #include "limits/server/vigil.h"
 
 #define GM_STATUS(code, number, exit_code, sentence)                                               \
-    _Static_assert(GRADMILL_##code == (number), "the header has the numbers of status.def");
+    static_assert(GRADMILL_##code == (number), "the header has the numbers of status.def");
 #include "base/status.def"
 #undef GM_STATUS
 

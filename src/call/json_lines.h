@@ -4,7 +4,6 @@
 #define GM_CALL_JSON_LINES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/os/file.h"

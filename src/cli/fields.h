@@ -2,7 +2,6 @@
 #ifndef GM_CLI_FIELDS_H
 #define GM_CLI_FIELDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/money.h"

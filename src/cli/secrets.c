@@ -1,6 +1,5 @@
 #include "cli/secrets.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/mem.h"

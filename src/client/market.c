@@ -81,7 +81,7 @@ enum gm_status gm_market_dial(struct gm_market *market, struct gm_error *err)
                                       .key = &market->key,
                                       .broker = market->broker,
                                       .tell = market->tell,
-                                      .unreachable = market->unreachable,
+                                      .tell_unreachable = market->tell_unreachable,
                                       .tell_ctx = market->tell_ctx,
                                       .proxy = market->proxy,
                                       .upload_bytes_per_s = market->upload_bytes_per_s,

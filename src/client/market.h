@@ -14,7 +14,7 @@ struct gm_market {
     const char *address; /* of the options; not owned */
     /* As gm_client_config has them. */
     void (*tell)(void *ctx, const char *text);
-    void (*unreachable)(void *ctx, const char *text);
+    void (*tell_unreachable)(void *ctx, const char *text);
     void *tell_ctx;
     const char *proxy;
     uint64_t upload_bytes_per_s, download_bytes_per_s;

@@ -27,7 +27,7 @@ enum {
     FEW_PAIRS = 1024,
 };
 
-__extension__ typedef unsigned __int128 wide;
+typedef unsigned _BitInt(128) wide;
 
 static uint32_t round_up_to_block(uint64_t count)
 {

@@ -14,7 +14,7 @@ enum {
     /* A cached record that gets a match survives this many turnovers of the unmatched ones. */
     MATCH_PRIORITY = 16,
 };
-_Static_assert(GM_PREFIXES_MAX <= 32, "a set of prefixes is one word");
+static_assert(GM_PREFIXES_MAX <= 32, "a set of prefixes is one word");
 
 /* A path in the trie: the first `length` tokens of `record`, the earliest record that begins with
    them. */

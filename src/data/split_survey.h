@@ -3,8 +3,6 @@
 #ifndef GM_DATA_SPLIT_SURVEY_H
 #define GM_DATA_SPLIT_SURVEY_H
 
-#include <stdbool.h>
-
 #include <jansson.h>
 
 #include "base/status.h"

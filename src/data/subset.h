@@ -3,8 +3,6 @@
 #ifndef GM_DATA_SUBSET_H
 #define GM_DATA_SUBSET_H
 
-#include <stdbool.h>
-
 #include "base/draw.h"
 
 struct gm_subset {

@@ -19,7 +19,7 @@ enum {
 };
 #define NONE UINT32_MAX
 
-__extension__ typedef __int128 wide;
+typedef _BitInt(128) wide;
 
 static uint32_t piece_count(const struct gm_trading *e)
 {

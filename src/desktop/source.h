@@ -2,7 +2,6 @@
 #ifndef GM_DESKTOP_SOURCE_H
 #define GM_DESKTOP_SOURCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"

@@ -7,7 +7,6 @@
 #define GM_EVAL_LABELS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/status.h"
 

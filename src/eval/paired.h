@@ -6,7 +6,6 @@
 #ifndef GM_EVAL_PAIRED_H
 #define GM_EVAL_PAIRED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The running sums of a paired comparison. Initialize this struct to zeros. */

@@ -4,7 +4,6 @@
 #define GM_EVAL_SUMMARY_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "base/status.h"
 

@@ -2,8 +2,6 @@
 #ifndef GM_HTTP_GET_H
 #define GM_HTTP_GET_H
 
-#include <stdbool.h>
-
 #include "base/bytes.h"
 
 /* Whether it begins with http:// or https://. */

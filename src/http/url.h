@@ -3,7 +3,6 @@
 #ifndef GM_HTTP_URL_H
 #define GM_HTTP_URL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define GM_ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"

@@ -2,8 +2,6 @@
 #ifndef GM_HUB_CACHE_H
 #define GM_HUB_CACHE_H
 
-#include <stdbool.h>
-
 #include "base/status.h"
 
 /* Returns whether an untrusted text is safe as a file name: only letters, digits, '-', '_' and '.',

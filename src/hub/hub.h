@@ -9,7 +9,6 @@
 #ifndef GM_HUB_HUB_H
 #define GM_HUB_HUB_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"

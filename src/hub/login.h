@@ -3,8 +3,6 @@
 #ifndef GM_HUB_LOGIN_H
 #define GM_HUB_LOGIN_H
 
-#include <stdbool.h>
-
 #include "base/status.h"
 
 enum { GM_HUB_TOKEN_SIZE = 4096 };

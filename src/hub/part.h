@@ -6,7 +6,6 @@
 
 #include <sha1.h>
 #include <sodium.h>
-#include <stdbool.h>
 
 #include "base/os/file.h"
 

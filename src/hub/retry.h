@@ -3,7 +3,6 @@
 #ifndef GM_HUB_RETRY_H
 #define GM_HUB_RETRY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The Hub's rate limits reset every five minutes, so no wait needs to be much longer than that. */

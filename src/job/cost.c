@@ -134,7 +134,7 @@ double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_
 
 uint64_t gm_cost_nano(uint64_t flops, uint64_t price, uint64_t *rest)
 {
-    __extension__ typedef unsigned __int128 wide;
+    typedef unsigned _BitInt(128) wide;
     const wide sum = (wide)flops * price + *rest;
     const wide value = sum / GM_COST_UNIT;
     *rest = (uint64_t)(sum % GM_COST_UNIT);

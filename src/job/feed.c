@@ -20,7 +20,7 @@ enum { PASS_TOKENS = 64 };
    replay that is drawn is run. */
 static const double REPLAY_MARGIN = 1.25;
 
-__extension__ typedef unsigned __int128 wide;
+typedef unsigned _BitInt(128) wide;
 
 /* ---- encoding and checking a feed ---- */
 

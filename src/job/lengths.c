@@ -103,7 +103,7 @@ uint8_t gm_lengths_class_for(const struct gm_recipe *recipe, uint32_t needed)
     return (uint8_t)best;
 }
 
-_Static_assert(GM_PROMPT_COUNT == 0, "a prompt's row begins with its length");
+static_assert(GM_PROMPT_COUNT == 0, "a prompt's row begins with its length");
 
 void gm_lengths_compute_from_answers(const struct gm_recipe *step, const uint8_t *prompts,
                                      const uint8_t *answers, uint8_t *out)

@@ -5,8 +5,6 @@
 #ifndef GM_JOB_MOVE_H
 #define GM_JOB_MOVE_H
 
-#include <stdbool.h>
-
 #include "base/bytes.h"
 #include "trust/hash.h"
 

@@ -6,7 +6,6 @@
 #ifndef GM_LIMITS_HOURS_H
 #define GM_LIMITS_HOURS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"

@@ -3,8 +3,6 @@
 #ifndef GM_MESSAGE_ASSURANCE_H
 #define GM_MESSAGE_ASSURANCE_H
 
-#include <stdbool.h>
-
 #include "message/job.h"
 
 enum { GM_ASSURANCE_CHARS = 2048, GM_UNREACHED_RESOLUTION_PPM = 1000 };

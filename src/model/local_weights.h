@@ -3,8 +3,6 @@
 #ifndef GM_MODEL_LOCAL_WEIGHTS_H
 #define GM_MODEL_LOCAL_WEIGHTS_H
 
-#include <stdbool.h>
-
 #include "core/program.h"
 #include "core/tensor_band.h"
 

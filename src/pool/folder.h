@@ -4,8 +4,6 @@
 #ifndef GM_POOL_FOLDER_H
 #define GM_POOL_FOLDER_H
 
-#include <stdbool.h>
-
 #include "call/context.h"
 
 /* Returns whether `folder`, which may be NULL, belongs to an unfinished run over SSH. */

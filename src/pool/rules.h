@@ -4,7 +4,6 @@
 #define GM_POOL_RULES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* From where an address is probably reachable, judging only by its text. */

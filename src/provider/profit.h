@@ -10,7 +10,6 @@
 #ifndef GM_PROVIDER_PROFIT_H
 #define GM_PROVIDER_PROFIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "message/limits.h"

@@ -180,7 +180,7 @@ static enum gm_status broker_connect(gradmill_worker *worker, struct gm_error *e
                gm_args_value(&worker->args, "--dir"));
     worker->keys = gm_market_from_settings(&worker->settings);
     worker->keys.tell = warning_log;
-    worker->keys.unreachable = connection_error_record;
+    worker->keys.tell_unreachable = connection_error_record;
     worker->keys.tell_ctx = worker;
     worker->keys.upload_bytes_per_s = worker->lending.caps.upload_bytes_per_s;
     worker->keys.download_bytes_per_s = worker->lending.caps.download_bytes_per_s;

@@ -7,7 +7,6 @@
 #ifndef GM_ROLLOUT_CACHE_ROWS_H
 #define GM_ROLLOUT_CACHE_ROWS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* At most this many sequences are decoded at a time. Up to this batch size, GPUs dequantize weights

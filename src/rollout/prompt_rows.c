@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "kernels/num/gumbel.h"
 
-_Static_assert(GM_PROMPT_HEAD - GM_PROMPT_ENDS == GM_DECODE_ENDS_MAX, "a row has every end token");
+static_assert(GM_PROMPT_HEAD - GM_PROMPT_ENDS == GM_DECODE_ENDS_MAX, "a row has every end token");
 
 void gm_prompt_row_write(const struct gm_decode_request *request, uint32_t number, uint32_t seq,
                          uint32_t *row)

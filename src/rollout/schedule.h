@@ -8,7 +8,6 @@
 #ifndef GM_ROLLOUT_SCHEDULE_H
 #define GM_ROLLOUT_SCHEDULE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct gm_rollout_schedule {

@@ -4,7 +4,6 @@
 #ifndef GM_RULES_DRAW_H
 #define GM_RULES_DRAW_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

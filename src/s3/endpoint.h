@@ -2,8 +2,6 @@
 #ifndef GM_S3_ENDPOINT_H
 #define GM_S3_ENDPOINT_H
 
-#include <stdbool.h>
-
 #include "base/status.h"
 
 enum { GM_ENDPOINT_SIZE = 600 };

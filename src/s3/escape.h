@@ -2,7 +2,6 @@
 #ifndef GM_S3_ESCAPE_H
 #define GM_S3_ESCAPE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/bytes.h"

@@ -3,7 +3,6 @@
 #ifndef GM_S3_XML_H
 #define GM_S3_XML_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/status.h"

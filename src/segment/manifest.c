@@ -29,8 +29,8 @@ uint32_t gm_manifest_input_count(const struct gm_recipe *recipe, uint32_t step)
            weight_count(recipe);
 }
 
-_Static_assert((int)GM_REPLICA_OUTPUTS == (int)GM_OUTPUT_GRADIENTS,
-               "PACK takes the room of an evaluation");
+static_assert((int)GM_REPLICA_OUTPUTS == (int)GM_OUTPUT_GRADIENTS,
+              "PACK takes the room of an evaluation");
 
 size_t gm_manifest_task_root_index(const struct gm_recipe *recipe, uint32_t step, uint32_t task)
 {

@@ -24,11 +24,11 @@ enum {
     SUMS_TOKENS = 4096,
 };
 
-_Static_assert((int)GM_DILOCO_INNER_STEPS_MAX <= (int)GM_SEGMENT_STEPS_MAX &&
-                   (int)GM_DILOCO_SHARDS_MAX <= (int)GM_SEGMENT_SHARDS_MAX,
-               "a replica is a segment");
+static_assert((int)GM_DILOCO_INNER_STEPS_MAX <= (int)GM_SEGMENT_STEPS_MAX &&
+                  (int)GM_DILOCO_SHARDS_MAX <= (int)GM_SEGMENT_SHARDS_MAX,
+              "a replica is a segment");
 
-__extension__ typedef unsigned __int128 wide;
+typedef unsigned _BitInt(128) wide;
 
 /* ---- the encoding ---- */
 

@@ -2,8 +2,6 @@
 #ifndef GM_SERVICE_SETUP_H
 #define GM_SERVICE_SETUP_H
 
-#include <stdbool.h>
-
 #include "base/status.h"
 
 /* With this argument, gradmill-tray.exe opens the dialog and offers to uninstall. */

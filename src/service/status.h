@@ -5,7 +5,6 @@
 #include <jansson.h>
 
 #include "call/args.h"
-#include <stdbool.h>
 
 /* Returns whether this text of worker.env is that of an installed service. */
 bool gm_service_env_is_installed(const char *env);

@@ -4,8 +4,6 @@
 #ifndef GM_SERVICE_TEXTS_H
 #define GM_SERVICE_TEXTS_H
 
-#include <stdbool.h>
-
 #include "base/bytes.h"
 #include "base/names.h"
 

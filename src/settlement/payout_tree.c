@@ -9,7 +9,7 @@
 
 enum { NANO_DECIMALS = 9, WORD_BYTES = 32 };
 
-__extension__ typedef unsigned __int128 wide;
+typedef unsigned _BitInt(128) wide;
 
 /* ---- amounts ---- */
 

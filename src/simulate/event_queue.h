@@ -3,7 +3,6 @@
 #ifndef GM_SIMULATE_EVENT_QUEUE_H
 #define GM_SIMULATE_EVENT_QUEUE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,8 +5,6 @@
 #ifndef GM_SWEEP_RECORD_H
 #define GM_SWEEP_RECORD_H
 
-#include <stdbool.h>
-
 #include "call/context.h"
 #include "model/job/job_source.h"
 

@@ -1,6 +1,7 @@
 #include "tlog/books.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -36,10 +37,9 @@ static enum gm_status row_add(struct gm_tlog_books *books, const struct gm_tlog_
 {
     char day[GM_TEXT_SIZE_CHARS], amount[GM_TEXT_SIZE_CHARS], account[GM_ACCOUNT_CHARS];
     int64_t *total_nano = &books->totals_nano[row->account.bytes[0]];
-    if (__builtin_add_overflow(*balance_nano, row->change_nano, balance_nano) ||
-        __builtin_add_overflow(*total_nano, row->change_nano, total_nano) ||
-        __builtin_add_overflow(books->sum_nano, row->change_nano, &books->sum_nano) ||
-        *balance_nano == INT64_MIN)
+    if (ckd_add(balance_nano, *balance_nano, row->change_nano) ||
+        ckd_add(total_nano, *total_nano, row->change_nano) ||
+        ckd_add(&books->sum_nano, books->sum_nano, row->change_nano) || *balance_nano == INT64_MIN)
         return gm_error_set(err, GM_UNTRUSTED, "%s: %s: more credits than 64 bits hold",
                             gm_text_from_day(day, books->day),
                             gm_account_text(account, &row->account));

@@ -357,8 +357,8 @@ static void peak_find(const struct planning *p)
 
 /* ---- the job ---- */
 
-_Static_assert((int)GM_RECIPE_CLASSES_MAX <= (int)GM_BUDGET_VARIANTS_MAX,
-               "every length class has a budget");
+static_assert((int)GM_RECIPE_CLASSES_MAX <= (int)GM_BUDGET_VARIANTS_MAX,
+              "every length class has a budget");
 
 static enum gm_status planning_begin(struct planning *p, bool parks, struct gm_error *err)
 {

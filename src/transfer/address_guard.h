@@ -4,8 +4,6 @@
 #ifndef GM_TRANSFER_ADDRESS_GUARD_H
 #define GM_TRANSFER_ADDRESS_GUARD_H
 
-#include <stdbool.h>
-
 #include "base/os/socket.h"
 #include "wire/address.h"
 

@@ -73,7 +73,7 @@ static enum gm_status dialers_open(struct gm_client *client, struct gm_error *er
             .kind = lane == LANE_CONTROL ? GM_PORT_CONTROL : GM_PORT_BLOBS,
             .frame_bytes_max = FRAME_BYTES_MAX,
             .tell = client->config.tell,
-            .unreachable = client->config.unreachable,
+            .tell_unreachable = client->config.tell_unreachable,
             .tell_ctx = client->config.tell_ctx,
             .meter = &client->meter,
             .proxy = &client->proxy,
@@ -281,8 +281,8 @@ static enum gm_status protocol_agree(struct gm_client *client, enum lane lane, u
         broker_follow(client);
         brokers_learn(client, theirs.welcome.brokers);
     }
-    if (client->config.unreachable != NULL && (status == GM_OK || status == GM_OUTDATED))
-        client->config.unreachable(client->config.tell_ctx, status == GM_OK ? "" : err->text);
+    if (client->config.tell_unreachable != NULL && (status == GM_OK || status == GM_OUTDATED))
+        client->config.tell_unreachable(client->config.tell_ctx, status == GM_OK ? "" : err->text);
     sodium_memzero(&ticket, sizeof ticket);
     gm_buf_fini(&answer);
     gm_buf_fini(&question);

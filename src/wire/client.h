@@ -23,7 +23,7 @@ struct gm_client_config {
     void (*tell)(void *ctx, const char *text);
     /* Told the line that says why it cannot be reached or speaks another protocol, and "" when that
      * is over; may be NULL. */
-    void (*unreachable)(void *ctx, const char *text);
+    void (*tell_unreachable)(void *ctx, const char *text);
     void *tell_ctx; /* Both callbacks above get this context. */
     /* An HTTP proxy for all connections, or "none". NULL: that of HTTPS_PROXY, if a direct
        connection fails. */

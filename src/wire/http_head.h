@@ -3,7 +3,6 @@
 #ifndef GM_WIRE_HTTP_HEAD_H
 #define GM_WIRE_HTTP_HEAD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Returns whether the text ends with the empty line that completes a head. Call it after each byte

@@ -60,8 +60,8 @@ typedef void gm_dialer_tell_fn(void *ctx, const char *text);
 struct gm_dialer_config {
     enum gm_port kind;
     size_t frame_bytes_max;
-    gm_dialer_tell_fn *tell;        /* may be NULL */
-    gm_dialer_tell_fn *unreachable; /* as in gm_client_config */
+    gm_dialer_tell_fn *tell;             /* may be NULL */
+    gm_dialer_tell_fn *tell_unreachable; /* as in gm_client_config */
     void *tell_ctx;
     struct gm_meter *meter; /* not owned */
     struct gm_proxy *proxy; /* not owned */

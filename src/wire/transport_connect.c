@@ -92,8 +92,8 @@ static void connection_status_report(struct gm_dialer *dialer, const char *addre
     (void)snprintf(text, sizeof text, "%s: %s%s", address, what, why);
     const bool failed = dialer->why[0] != '\0';
     (void)pthread_mutex_unlock(&dialer->lock);
-    if (dialer->config.unreachable != NULL)
-        dialer->config.unreachable(dialer->config.tell_ctx, failed ? text : "");
+    if (dialer->config.tell_unreachable != NULL)
+        dialer->config.tell_unreachable(dialer->config.tell_ctx, failed ? text : "");
     dialer->config.tell(dialer->config.tell_ctx, text);
     (void)pthread_mutex_lock(&dialer->lock);
 }

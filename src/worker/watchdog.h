@@ -9,7 +9,6 @@
 #ifndef GM_WORKER_WATCHDOG_H
 #define GM_WORKER_WATCHDOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* One sample of what the device's thread is doing. */

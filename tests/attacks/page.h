@@ -2,8 +2,6 @@
 #ifndef GM_TESTS_ATTACKS_PAGE_H
 #define GM_TESTS_ATTACKS_PAGE_H
 
-#include <stdbool.h>
-
 enum { PAGE_ROW_SIZE = 160 };
 
 /* Prints `row`, and returns whether docs/internals/audits.md contains it. */

@@ -4,7 +4,7 @@
 # same bits. Exit code 77: the tools are not here.
 set -eu
 
-compiler=${GM_ARM64_CC:-aarch64-linux-gnu-gcc}
+compiler=${GM_ARM64_CC:-build-arm64/bin/aarch64-conda-linux-gnu-gcc}
 emulator=${GM_ARM64_RUN:-qemu-aarch64}
 for tool in "$compiler" "$emulator"; do
     if ! command -v "$tool" > /dev/null; then
@@ -16,7 +16,7 @@ done
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-flags="-std=c17 -O2 -Wall -Wextra -Wpedantic -ffp-contract=off -fno-math-errno -fno-strict-aliasing
+flags="-std=c23 -O2 -Wall -Wextra -Wpedantic -ffp-contract=off -fno-math-errno -fno-strict-aliasing
        -ffunction-sections -D_GNU_SOURCE -DGM_TEST_PLAIN -Isrc -I. -Itests
        -I$work/host"
 # Two types are all that is wanted of hwloc: topology_alone.c takes its place.

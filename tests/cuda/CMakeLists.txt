@@ -13,7 +13,7 @@ function(gm_cuda_api_test name file)
     endif()
     list(APPEND folders -idirafter ${GM_FOLDER_OF_${header}})
   endforeach()
-  add_test(NAME ${name} COMMAND_EXPAND_LISTS COMMAND ${CMAKE_C_COMPILER} -std=c17 -fsyntax-only ${folders}
+  add_test(NAME ${name} COMMAND_EXPAND_LISTS COMMAND ${CMAKE_C_COMPILER} -std=c23 -fsyntax-only ${folders}
     "-I$<JOIN:$<TARGET_PROPERTY:gm_cuda,INTERFACE_INCLUDE_DIRECTORIES>,;-I>"
     ${CMAKE_CURRENT_SOURCE_DIR}/${file})
   gm_test_labels(${name} "")

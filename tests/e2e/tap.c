@@ -12,7 +12,7 @@ __attribute__((visibility("default"))) int crypto_aead_chacha20poly1305_ietf_enc
     const unsigned char *ad, unsigned long long adlen, const unsigned char *nsec,
     const unsigned char *npub, const unsigned char *k)
 {
-    __typeof__(crypto_aead_chacha20poly1305_ietf_encrypt) *seal;
+    typeof(crypto_aead_chacha20poly1305_ietf_encrypt) *seal;
     void *found = dlsym(RTLD_NEXT, __func__);
     const char *path = getenv("GM_TAP");
     const int fd = path == NULL ? -1 : open(path, O_WRONLY | O_APPEND | O_CREAT, 0600);

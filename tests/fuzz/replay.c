@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
    one-byte overrun. */
 static void input_try(struct gm_bytes input)
 {
-    uint8_t *data = malloc(input.size_bytes > 0 ? input.size_bytes : 1);
+    uint8_t *data = calloc(1, input.size_bytes > 0 ? input.size_bytes : 1);
     if (data == NULL)
         abort();
     if (input.size_bytes > 0)

@@ -199,7 +199,7 @@ void gm_faults_weights_check(struct gm_faults *faults)
 
 static uint64_t lease_nano(const struct gm_faults_lease *lease, uint64_t price)
 {
-    __extension__ const unsigned __int128 product = (unsigned __int128)lease->flops * price;
+    const unsigned _BitInt(128) product = (unsigned _BitInt(128))lease->flops * price;
     return (uint64_t)(product / GM_COST_UNIT);
 }
 

@@ -9,7 +9,7 @@
 
 enum { REMEMBERED = 512 };
 
-static _Thread_local struct gm_hash valid[REMEMBERED];
+static thread_local struct gm_hash valid[REMEMBERED];
 
 static struct gm_hash triple_hash(const uint8_t *key, const uint8_t *signature,
                                   const uint8_t *message, size_t size_bytes)

@@ -100,7 +100,7 @@ static void field_check(const char *path, const struct gm_field *field)
 }
 
 /* NOLINTBEGIN(bugprone-reserved-identifier, cert-dcl37-c, cert-dcl51-cpp): the linker's names */
-__typeof__(gm_json_read) __real_gm_json_read, __wrap_gm_json_read;
+typeof(gm_json_read) __real_gm_json_read, __wrap_gm_json_read;
 
 enum gm_status __wrap_gm_json_read(const struct gm_json *doc, const json_t *object,
                                    const char *path, const struct gm_field *fields,

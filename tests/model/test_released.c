@@ -182,7 +182,7 @@ static const struct {
     {"1896c4e824f5a3bd", "5a9e0b01e3135300"}, /* lfm2 with biases */
     {"cf06c3deb09fa8bd", "4864ad96ff0c557c"}, /* granitemoehybrid */
 };
-_Static_assert(sizeof pinned / sizeof *pinned == FAMILY_CONFIGS, "every family is pinned");
+static_assert(sizeof pinned / sizeof *pinned == FAMILY_CONFIGS, "every family is pinned");
 
 Test(released, every_family_keeps_the_programs_of_its_objectives)
 {

@@ -35,7 +35,7 @@ __attribute__((destructor)) static void count_write(void)
 #define COUNTED(name, parameters, arguments)                                                       \
     __attribute__((visibility("default"))) int name parameters                                     \
     {                                                                                              \
-        __typeof__(name) *real;                                                                    \
+        typeof(name) *real;                                                                        \
         *(void **)&real = dlsym(RTLD_NEXT, #name);                                                 \
         operation_count();                                                                         \
         return real arguments;                                                                     \

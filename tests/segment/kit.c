@@ -7,7 +7,7 @@
 #include "trust/blake3/blake3.h"
 #include "trust/merkle/root.h"
 
-_Thread_local struct gm_error kit_err;
+thread_local struct gm_error kit_err;
 
 void kit_must(enum gm_status status, const char *text)
 {

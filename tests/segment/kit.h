@@ -12,7 +12,7 @@
 
 enum { KIT_STEPS = 6, KIT_HELD = 64, KIT_SAMPLES = 4 };
 
-extern _Thread_local struct gm_error kit_err;
+extern thread_local struct gm_error kit_err;
 void kit_must(enum gm_status status, const char *text);
 #define MUST(call) kit_must(call, #call)
 

@@ -19,15 +19,15 @@ version_expect() { # PATTERN
     grep -q "CMAKE_C_COMPILER_VERSION \"$1" build/CMakeFiles/*/CMakeCCompiler.cmake || fail "another compiler was used"
 }
 
-ubuntu22_check() {
+older_check() {
     grep -q "^GM_NVCC.*12" build/CMakeCache.txt || fail "the build has not taken nvcc 12"
     cmake --build build --target cuda_ptx_cases >/dev/null
     GM_PTX_ARCHITECTURES=75 ctest --test-dir build -R '^cuda_ptx$' -V | tee ptx.log
     grep -q 'sm_75: .* kernels ran' ptx.log || fail "nvcc 12's PTX has not run"
     grep -q 'cuda_ptx .* Passed' ptx.log || fail "nvcc 12's PTX is wrong"
 
-    python3 -m venv build-venv
-    SKBUILD_BUILD_DIR=build-pip build-venv/bin/pip install -q .
+    python3 -m venv build-venv # pip finds the fetched compiler without PATH, and brings its own CMake.
+    PATH=${PATH#*:} SKBUILD_BUILD_DIR=build-pip build-venv/bin/pip install -q .
     (cd / && "$OLDPWD/build-venv/bin/python" -c 'import gradmill, sys; assert sys.version[:4] == "3.10" and gradmill.devices()')
     LD_LIBRARY_PATH=build/tests/cuda/fake/lib build-venv/bin/gradmill devices --no-test | grep '^cuda:0' ||
         fail "pip has built no CUDA kernels"
@@ -53,9 +53,13 @@ export GIT_CEILING_DIRECTORIES="$home" CCACHE_BASEDIR="$PWD"
 warnings_refuse
 gradmill=$PWD/build/src/cli/gradmill device=cpu
 case $toolchain in
-    ubuntu22) version_expect 11 ;;
-    ubuntu24) version_expect 13 ;;
-    clang) version_expect 19 ;;
+    older)
+        version_expect 16
+        ! readelf -d "$gradmill" | grep -F build-toolchain/ || fail "the program looks for libraries in the clone"
+        PATH=$PWD/build-toolchain/bin:$PATH
+        ;;
+    ubuntu) readelf -W --dyn-syms "$gradmill" | grep -q __memcpy_chk || fail "the program is not fortified" ;;
+    clang) version_expect 22 ;;
     newest)
         version_expect "$("$home/env/bin/gcc" -dumpfullversion)"
         "$gradmill" devices --no-test | grep 'Portable Computing Language 7' || fail "PoCL 7 is not found"
@@ -70,4 +74,4 @@ for test in test_model_released test_trust_blake3 cli_version_2 cli_stored; do
     ctest --test-dir build -R "^$test\$" --no-tests=error --output-on-failure
 done
 sh tests/toolchains/pool.sh "$gradmill" "$reference" $device
-[ "$toolchain" != ubuntu22 ] || ubuntu22_check
+[ "$toolchain" != older ] || older_check

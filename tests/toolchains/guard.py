@@ -1,26 +1,25 @@
-"""The oldest gcc that we support accepts the sources, with Ubuntu's default fortification.
+"""The sources compile with Ubuntu's default fortification, and with the string.h of glibc 2.43.
 
-guard.py SOURCES BUILD
+guard.py SOURCES BUILD COMPILER
 
 A whole build would take minutes, so this leaves out the optimizer, and compiles each file for
 one instruction level. Fortification needs the optimizer, but its warnings come from glibc's
-macro __wur, which can be defined without it.
+macro __wur, which can be defined without it. Since 2.43, C23's searches return a pointer
+that is as constant as their argument; const_searches/ imitates that.
 """
 
 import json
 import os
 import pathlib
 import shlex
-import shutil
 import subprocess
 import sys
 import tempfile
 
-SOURCES, BUILD = sys.argv[1:]
-# Debian 13 has no gcc 11.
-GCC = shutil.which("gcc-11") or shutil.which("gcc-12") or sys.exit("gcc-11 is not installed")
+SOURCES, BUILD, GCC = sys.argv[1:]
 LAUNCHER = os.environ.get("CMAKE_C_COMPILER_LAUNCHER", "").split()
 FLAGS = ["-O0", "-g0", "-D__wur=__attribute__((__warn_unused_result__))", "-Wformat-security"]
+FLAGS += ["-isystem", f"{SOURCES}/tests/toolchains/const_searches"]
 FALSE_ALARMS = ["-Wno-format-truncation", "-Wno-stringop-overflow", "-Wno-stringop-overread"]
 
 
@@ -46,10 +45,7 @@ def words_of(unit):
 
 
 assert "unused-result" in planted("#include <unistd.h>\nvoid f(void) { (void)ftruncate(0, 0); }")
-assert GCC.endswith("12") or "shufflevector" in planted(
-    "typedef int v __attribute__((vector_size(8)));"
-    "v f(v a) { return __builtin_shufflevector(a, a, 1, 0); }"
-)
+assert "discards" in planted("#include <string.h>\nchar *f(const char *s) { return strchr(s, 1); }")
 units = json.loads(pathlib.Path(BUILD, "compile_commands.json").read_text())
 units = {unit["file"]: unit for unit in units if unit["file"].startswith(f"{SOURCES}/src/")}
 assert len(units) > 500, len(units)

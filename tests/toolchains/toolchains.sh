@@ -10,41 +10,29 @@ environment_make() { # NAME PACKAGE...
     echo "$*" >"$environment/installed"
 }
 
-# Ubuntu builds its hardening into the compiler, so the flags are in a wrapper and not in CFLAGS. conda-forge's gcc
-# gets the system's headers and libraries in place of its own.
-ubuntu_gcc_make() { # FORTIFICATION-LEVEL
-    triple=$(uname -m)-linux-gnu
-    for names in cc:gcc gcc:gcc c++:g++ g++:g++; do
-        compiler=$home/env/bin/$(uname -m)-conda-linux-gnu-${names#*:}
-        cat >"$home/bin/${names%:*}" <<END
-#!/bin/sh
-# $("$compiler" -dumpfullversion)
-case " \$* " in *" -O"[123s]" "*) set -- -D_FORTIFY_SOURCE=$1 "\$@" ;; esac
-exec "$compiler" --sysroot=/ -B/usr/bin -B/usr/lib/$triple -idirafter /usr/include/$triple \\
-    -fstack-protector-strong -fstack-clash-protection $([ "$(uname -m)" != x86_64 ] || echo -fcf-protection) \\
-    -Wformat -Wformat-security -Wl,--as-needed,-z,relro,-z,now,-rpath,"$home/env/lib" "\$@"
-END
-        chmod +x "$home/bin/${names%:*}"
-    done
-}
-
-# Imitates Ubuntu 22.04, but with Debian 12's nng, libsodium, libcbor, libmd and libyaml. The
-# machine appears to have a T4 whose driver is too old for nvcc 13.
-use_ubuntu22() {
-    environment_make env gcc=11.4 gxx=11.4 sqlite=3.37 libhwloc=2.7
-    environment_make tools cmake=3.22 python=3.10
-    ubuntu_gcc_make 2
-    ln -s "$home/tools/bin/cmake" "$home/tools/bin/ctest" "$home/bin/"
-    printf '#!/bin/sh\nexec "%s" "$@"\n' "$home/tools/bin/python3" >"$home/bin/python3"
+# A system whose compiler and CMake are too old, so that the build must fetch its own. The machine appears to have a T4
+# whose driver is too old for nvcc 13.
+use_older() {
+    environment_make env gcc=13.3 cmake=3.28 python=3.10
+    ln -s "$home/env/bin/gcc" "$home/bin/cc"
+    ln -s "$home/env/bin/cmake" "$home/env/bin/ctest" "$home/bin/"
+    printf '#!/bin/sh\nexec "%s" "$@"\n' "$home/env/bin/python3" >"$home/bin/python3"
     # shellcheck disable=SC2016
     printf '#!/bin/sh\ncase $1 in *compute_cap) echo 7.5 ;; *) echo 550.54.15 ;; esac\n' >"$home/bin/nvidia-smi"
     chmod +x "$home/bin/python3" "$home/bin/nvidia-smi"
-    export PKG_CONFIG_PATH="$home/env/lib/pkgconfig"
 }
 
-use_ubuntu24() {
-    environment_make env gcc=13.3 gxx=13.3
-    ubuntu_gcc_make 3
+# Ubuntu builds its hardening into the compiler, so the flags are in a wrapper and not in CFLAGS.
+use_ubuntu() {
+    for name in cc c++; do
+        cat >"$home/bin/$name" <<END
+#!/bin/sh
+case " \$* " in *" -O"[123s]" "*) set -- -D_FORTIFY_SOURCE=3 "\$@" ;; esac
+exec "$(command -v "$name")" -fstack-protector-strong -fstack-clash-protection \\
+    $([ "$(uname -m)" != x86_64 ] || echo -fcf-protection) -Wformat -Wformat-security -Wl,--as-needed,-z,relro,-z,now "\$@"
+END
+        chmod +x "$home/bin/$name"
+    done
 }
 
 # Imitates Fedora and Arch, with the newest versions of the packages that docs/reference/install.md
@@ -62,8 +50,8 @@ use_newest() {
 }
 
 use_clang() {
-    command -v clang-19 >/dev/null || { echo "clang-19 is missing: scripts/install-deps --slow-tests"; exit 77; }
-    export CC=clang-19 CXX=clang++-19
+    command -v clang-22 >/dev/null || { echo "clang-22 is missing: scripts/install-deps --slow-tests"; exit 77; }
+    export CC=clang-22 CXX=clang++-22
 }
 
 toolchain_use() { # NAME

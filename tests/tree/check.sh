@@ -16,7 +16,7 @@ cd "$work/tree"
 echo '#!/bin/sh' >scripts/install-deps
 echo one | tee README.md docs/guide.md >src/source.c
 cat >CMakeLists.txt <<END
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(small NONE)
 enable_testing()
 file(MAKE_DIRECTORY \${CMAKE_BINARY_DIR}/cpu-times)

@@ -4,7 +4,7 @@
 #   headers.sh COMPILER
 set -eu
 compiler=$1
-flags="-std=c17 -fsyntax-only -Wall -Wextra -Werror -D_POSIX_C_SOURCE=200809L -D_DEFAULT_SOURCE -I src -I include -I ."
+flags="-std=c23 -fsyntax-only -Wall -Wextra -Werror -D_POSIX_C_SOURCE=200809L -D_DEFAULT_SOURCE -I src -I include -I ."
 flags="$flags $(pkg-config --cflags hwloc sqlite3 jansson libcbor libsodium libmd)"
 unit=$(mktemp -d)
 trap 'rm -rf "$unit"' EXIT

@@ -33,7 +33,7 @@ run_expect() {
     grep -q -- "$text" "$machine/said" || fail "not said: $text"
 }
 
-run_expect 1 "cannot do without: gcc cmake ninja-build pkgconf libsodium-dev"
+run_expect 1 "cannot do without: gcc ninja-build pkgconf libsodium-dev"
 for tool in cc cmake ninja; do command_new $tool ''; done
 command_new pkg-config '[ $1 != hwloc ]'
 mkdir -p "$machine/include/nng" && : >"$machine/include/nng/nng.h"
@@ -42,7 +42,7 @@ run_expect 1 "cannot do without: libhwloc-dev $" --check
 command_new pkg-config ''
 run_expect 0 "by their Debian names.* libnng-dev .* libmicrohttpd-dev" --tests
 run_expect 0 "so it goes on"
-rm "$machine/cc" "$machine/pkg-config"
+rm "$machine/pkg-config"
 
 state=$machine/state
 command_new dpkg-query "[ -e $state/\$4 ] || exit 1; echo installed"
@@ -53,7 +53,7 @@ command_new apt-get "echo \"apt-get \$*\" >>$machine/calls
 for word in \"\$@\"; do case \$word in -* | install | update) ;; *) : >$state/\$word ;; esac; done"
 mkdir "$state"
 
-run_expect 1 "missing: gcc libc6-dev cmake ninja-build" --check
+run_expect 1 "missing: gcc libc6-dev ninja-build" --check
 [ ! -e "$machine/calls" ] || fail "--check must install nothing"
 run_expect 1 "not root, and there is no sudo" --tests
 run_expect 1 "apt-get update && apt-get install --no-install-recommends gcc"

@@ -78,7 +78,7 @@ case $1 in
     # For a header, clang-tidy borrows the options of a source with a similar name, whose include
     # path may lack the needed layers.
     clang-tidy)
-        over "$(sources "$2")" clang-tidy -p "$2" --quiet \
+        over "$(sources "$2")" clang-tidy-22 -p "$2" --quiet \
             --extra-arg="-idirafter$PWD/src" --extra-arg="-idirafter$PWD/tests"
         ;;
     shellcheck) over "$(of '[.]sh$' '[/ ](ba|da)?sh' | changed_if_few .shellcheckrc)" shellcheck -x ;;

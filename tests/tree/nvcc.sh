@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests which nvcc the build chooses or downloads for a given driver and GPU, using fake commands.
-# The test toolchain_ubuntu22 downloads a real one.
+# The test toolchain_older downloads a real one.
 # shellcheck disable=SC2016 # the commands' own variables
 set -eu
 work=$(mktemp -d)
@@ -9,6 +9,7 @@ mkdir "$work/bin" "$work/a clone"
 cp -R run scripts cmake/cuda.cmake "$work/a clone/"
 cd "$work/a clone"
 sed -i 's,/usr/local/cuda,/none,; s,/opt/cuda,/none,; s,/usr/lib/wsl,/none,' scripts/nvcc.sh scripts/install-deps
+echo '#!/bin/sh' >scripts/toolchain
 for tool in awk cat cmake cp date dirname grep head ln mkdir mktemp ninja nproc paste realpath rm sed sh sleep sort tr uname; do
     ln -s "$(command -v $tool)" "$work/bin/"
 done
@@ -47,7 +48,7 @@ expect 580 "6.1 12.0" 'build-nvcc/.*/nvcc$'
 expect 580 "6.1 12.0" 'without CUDA kernels for the GPU of sm_61'
 expect 550 8.9 'install micromamba or conda'
 expect 550 8.9 'upgrade the driver to 580'
-command_new conda 'mkdir -p "$5/bin" && cp "$PATH/from-conda" "$5/bin/nvcc"'
+command_new conda 'mkdir -p "$5/bin" && cp "${0%/*}/from-conda" "$5/bin/nvcc"'
 expect 550 8.9 'build-nvcc-12/bin/nvcc$'
 expect 580 7.0 'build-nvcc-12/bin/nvcc$'
 expect 580 "8.6 6.1" 'build-nvcc-12/bin/nvcc$'
@@ -84,7 +85,7 @@ expect 580 8.9 'toolkit 13 in its latest release'
 # driver and nvcc are newer.
 nvcc_new nvcc 13.0 75
 cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(choice NONE)
 include(cuda.cmake)
 gm_nvcc_find()

@@ -53,7 +53,7 @@ static void writes_complete(void)
    frame. The linker redirects that call here, where earlier writes complete, as they could on
    another thread. */
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
-__typeof__(gm_websocket_frame_put) __real_gm_websocket_frame_put, __wrap_gm_websocket_frame_put;
+typeof(gm_websocket_frame_put) __real_gm_websocket_frame_put, __wrap_gm_websocket_frame_put;
 
 void __wrap_gm_websocket_frame_put(uint8_t *frame, enum gm_websocket_opcode opcode,
                                    size_t size_bytes, const uint8_t *mask)

@@ -20,9 +20,9 @@ enum {
     ITEMS_PER_THREAD = 4,
     SERIAL_WORK_MAX = 1 << 20,
 };
-_Static_assert(GM_DOT_SEGMENT % PASS_BLOCKS == 0, "segments end where passes do");
-_Static_assert(PASS_BLOCKS *GM_INT8_BLOCK >= GM_GEMM_SEGMENT, "c may be the addend up to there");
-_Static_assert((int)LINES <= (int)GM_GEMM_PANEL_MAX, "operands gather that many lines");
+static_assert(GM_DOT_SEGMENT % PASS_BLOCKS == 0, "segments end where passes do");
+static_assert(PASS_BLOCKS * GM_INT8_BLOCK >= GM_GEMM_SEGMENT, "c may be the addend up to there");
+static_assert((int)LINES <= (int)GM_GEMM_PANEL_MAX, "operands gather that many lines");
 
 struct job {
     const struct gm_int8_kernels *kernels;
@@ -96,7 +96,7 @@ static void quantize(const struct job *job, bool left, size_t first, size_t bloc
     const size_t k = (job->block_first + block) * GM_INT8_BLOCK;
     const size_t lines = gm_size_min((left ? gemm->m : gemm->n) - first, LINES);
     const size_t terms = gm_size_min(gemm->k - k, GM_INT8_BLOCK);
-    _Alignas(64) float x[GM_INT8_BLOCK][LINES];
+    alignas(64) float x[GM_INT8_BLOCK][LINES];
     const size_t clear = lines < LINES ? 0 : terms;
     memset(x + clear, 0, (GM_INT8_BLOCK - clear) * sizeof *x);
     if (from->gather != NULL)
@@ -177,7 +177,7 @@ static void tile_run(const struct job *job, size_t row, void *a, size_t col, voi
     const bool ends =
         is_last_pass(job) || (job->block_first + job->block_count) % GM_DOT_SEGMENT == 0;
     float *c = gemm->c + row * gemm->c_row_stride + col;
-    _Alignas(64) float chains[LINES][LINES];
+    alignas(64) float chains[LINES][LINES];
     if (resumes && (rows < LINES || cols < LINES))
         memset(chains, 0, sizeof chains);
     for (size_t i = 0; resumes && i < rows; i++)

@@ -4,7 +4,6 @@
 #define GM_CPU_POOL_HALT_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 struct gm_pool;
 

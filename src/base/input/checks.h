@@ -40,7 +40,7 @@ static inline const char *gm_check_name(uint32_t check)
         "untyped_arguments", "solved_prompts",   "raw_text",          "truncation",
         "leaked_validation", "unquantized_base", "non_finite",        "lfs_pointers",
         "other_base"};
-    _Static_assert((1 << sizeof names / sizeof *names) - 1 == GM_CHECKS_ALL, "each has a name");
+    static_assert((1 << sizeof names / sizeof *names) - 1 == GM_CHECKS_ALL, "each has a name");
     size_t index = 0;
     while (check >> index > 1)
         index++;

@@ -4,7 +4,6 @@
 #define GM_BASE_JSON_JSON_GET_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 static inline const char *gm_json_text_get(const json_t *object, const char *name)

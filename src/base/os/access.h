@@ -3,7 +3,6 @@
 #ifndef GM_BASE_OS_ACCESS_H
 #define GM_BASE_OS_ACCESS_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 enum { GM_GROUP_NAME_SIZE = 64 };

@@ -4,7 +4,6 @@
 #ifndef GM_BASE_OS_CHANNEL_H
 #define GM_BASE_OS_CHANNEL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/status.h"

@@ -4,7 +4,6 @@
 #define GM_BASE_OS_CHILD_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bytes.h"

@@ -7,8 +7,6 @@
 #ifndef GM_BASE_OS_ERROR_H
 #define GM_BASE_OS_ERROR_H
 
-#include <stdbool.h>
-
 #include "base/status.h"
 
 /* Rewrites an operating system error as "PLACE: WHAT: REASON", for a caller that can describe the

@@ -5,7 +5,6 @@
 #ifndef GM_BASE_OS_FILE_H
 #define GM_BASE_OS_FILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -3,7 +3,6 @@
 #ifndef GM_BASE_OS_FILE_NAME_H
 #define GM_BASE_OS_FILE_NAME_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Whether the first `length` bytes of `name` can only name an ordinary file or folder directly

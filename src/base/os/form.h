@@ -4,8 +4,6 @@
 #ifndef GM_BASE_OS_FORM_H
 #define GM_BASE_OS_FORM_H
 
-#include <stdbool.h>
-
 enum { GM_FORM_FIELDS = 4, GM_FORM_BUTTONS = 4, GM_FORM_TEXT_SIZE = 2048 };
 enum { GM_FORM_NO_BUTTON = -1 };
 enum { GM_FORM_NO_PROGRESS = -1, GM_FORM_UNKNOWN_PROGRESS = -2 };

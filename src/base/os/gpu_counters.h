@@ -3,7 +3,6 @@
 #ifndef GM_BASE_OS_GPU_COUNTERS_H
 #define GM_BASE_OS_GPU_COUNTERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Whether a GPU that runs out of memory pages to RAM. It then becomes many times slower, and no

@@ -3,7 +3,6 @@
 #ifndef GM_BASE_OS_LIBRARY_H
 #define GM_BASE_OS_LIBRARY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Chooses a library's name on this system. */

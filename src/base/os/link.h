@@ -3,7 +3,6 @@
 #ifndef GM_BASE_OS_LINK_H
 #define GM_BASE_OS_LINK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Reads where a link leads without touching that file, which might be on a server that hangs. It

@@ -3,8 +3,6 @@
 #ifndef GM_BASE_OS_LOGON_H
 #define GM_BASE_OS_LOGON_H
 
-#include <stdbool.h>
-
 #include "base/status.h"
 
 enum { GM_LOGON_USER_SIZE = 192 };

@@ -3,8 +3,6 @@
 #ifndef GM_BASE_OS_POWER_H
 #define GM_BASE_OS_POWER_H
 
-#include <stdbool.h>
-
 /* Returns false if the system cannot tell whether the machine runs on battery. */
 bool gm_power_battery_read(bool *on_battery);
 

@@ -3,7 +3,6 @@
 #ifndef GM_BASE_OS_SESSION_H
 #define GM_BASE_OS_SESSION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef GM_BASE_OS_SOCKET_H
 #define GM_BASE_OS_SOCKET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

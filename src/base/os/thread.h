@@ -3,7 +3,6 @@
 #define GM_BASE_OS_THREAD_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 /* From now on, the calling thread runs only when nobody else wants the CPU. If the system refuses,
    its priority stays. */

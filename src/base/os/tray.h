@@ -4,7 +4,6 @@
 #ifndef GM_BASE_OS_TRAY_H
 #define GM_BASE_OS_TRAY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { GM_TRAY_TEXT_SIZE = 256, GM_TRAY_ITEMS_MAX = 40 };

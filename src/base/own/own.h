@@ -4,7 +4,6 @@
 #ifndef GM_BASE_OWN_OWN_H
 #define GM_BASE_OWN_OWN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"

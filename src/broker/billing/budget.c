@@ -317,7 +317,7 @@ uint64_t gm_broker_budget_payable_price(const struct gm_broker *broker,
                                         const struct gm_broker_job *job, uint64_t flops,
                                         uint64_t price)
 {
-    __extension__ typedef unsigned __int128 wide;
+    typedef unsigned _BitInt(128) wide;
     if (gm_broker_budget_affords(broker, job, flops, price))
         return price;
     /* One nano-credit is kept for the fraction that the worker carries over from earlier pay. */

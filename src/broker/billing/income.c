@@ -22,7 +22,7 @@ enum {
     YIELD_BUSY_MS = 10000,
 };
 
-__extension__ typedef unsigned __int128 wide;
+typedef unsigned _BitInt(128) wide;
 
 /* ---- pay over time ---- */
 

@@ -29,7 +29,7 @@ enum { LOOK_MS = 3600000 };
 
 static_assert(GM_COST_NANO_MAX <= GM_BROKER_CREDITS_MAX_NANO, "any pay fits into the ledger");
 
-__extension__ typedef unsigned __int128 wide;
+typedef unsigned _BitInt(128) wide;
 
 /* Returns whether the job's owner has named this key to be paid for work that nobody can verify:
    gradients under fast/1, and a site's tasks. */

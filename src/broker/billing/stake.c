@@ -21,7 +21,7 @@
 
 enum { NOTICE_DAYS = 14, DEBT_DAYS = 7 };
 
-__extension__ typedef unsigned __int128 wide;
+typedef unsigned _BitInt(128) wide;
 
 static uint64_t today_unix_day(const struct gm_broker *broker)
 {

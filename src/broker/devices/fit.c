@@ -16,7 +16,7 @@
 #include "broker/state/table.h"
 #include "rules/fit.h"
 
-_Static_assert(GM_PROFILES_ALL == (1 << GM_PROFILE_COUNT) - 1, "messages know every profile");
+static_assert(GM_PROFILES_ALL == (1 << GM_PROFILE_COUNT) - 1, "messages know every profile");
 
 bool gm_broker_knows(const struct gm_op_set *operations, const struct gm_broker_job *job,
                      enum gm_task_kind kind)

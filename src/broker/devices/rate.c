@@ -29,7 +29,7 @@ static uint64_t tensor_core_rate(const struct gm_broker_slot *slot,
 
 uint64_t *gm_broker_shown(struct gm_broker_worker *worker, uint32_t slot, enum gm_profile profile)
 {
-    _Static_assert(GM_PROFILE_END == GM_PROFILE_COUNT + 5, "two versions of two, and int8/1");
+    static_assert(GM_PROFILE_END == GM_PROFILE_COUNT + 5, "two versions of two, and int8/1");
     if (profile == GM_PROFILE_INT8)
         return &worker->int8_flops_per_s[slot];
     if (profile < GM_PROFILE_COUNT)

@@ -3,7 +3,6 @@
 #ifndef GM_BROKER_STATE_DRIFT_H
 #define GM_BROKER_STATE_DRIFT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct gm_drift_rule {

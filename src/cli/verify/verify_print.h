@@ -2,8 +2,6 @@
 #ifndef GM_CLI_VERIFY_VERIFY_PRINT_H
 #define GM_CLI_VERIFY_VERIFY_PRINT_H
 
-#include <stdbool.h>
-
 #include "call/record.h"
 
 /* `asked` is true if the user named a signer's key to trust, as with --key. */

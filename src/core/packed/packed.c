@@ -32,8 +32,8 @@ enum {
     SKIPPED = GM_PROMPT_HEAD + 1,
     PERIOD = SKIPPED + BLOCK,
 };
-_Static_assert((BLOCK + 1) * HEAD_LISTS < PERIOD && GM_PROMPT_COUNT == 0,
-               "the other lists lie in the words that are dropped");
+static_assert((BLOCK + 1) * HEAD_LISTS < PERIOD && GM_PROMPT_COUNT == 0,
+              "the other lists lie in the words that are dropped");
 
 /* Returns the offset of the list's block within each PERIOD words of the interleaved "y". */
 static uint64_t list_block_offset(enum list list)

@@ -4,7 +4,6 @@
 #define GM_DATA_TEXT_PROMPTING_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { GM_SHARED_NAMES_CHARS = 128, GM_SHARED_SYSTEM_CHARS = 16384 };

@@ -2,8 +2,6 @@
 #ifndef GM_DATA_TEXT_RECORD_COLUMNS_H
 #define GM_DATA_TEXT_RECORD_COLUMNS_H
 
-#include <stdbool.h>
-
 #include <jansson.h>
 
 /* Writes the most likely "columns" mapping for the record, as an example for an error message. It

@@ -1,9 +1,8 @@
 #include "federated/privacy/discrete_gaussian.h"
 
 #include <assert.h>
-#include <stdbool.h>
 
-__extension__ typedef unsigned __int128 wide;
+typedef unsigned _BitInt(128) wide;
 
 static wide uniform_below(struct gm_stream *stream, wide limit)
 {

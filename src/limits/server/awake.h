@@ -3,8 +3,6 @@
 #ifndef GM_LIMITS_SERVER_AWAKE_H
 #define GM_LIMITS_SERVER_AWAKE_H
 
-#include <stdbool.h>
-
 #include "base/log.h"
 
 enum { GM_AWAKE_GAP_SIZE = 256 };

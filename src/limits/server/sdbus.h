@@ -4,7 +4,6 @@
 #ifndef GM_LIMITS_SERVER_SDBUS_H
 #define GM_LIMITS_SERVER_SDBUS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* These are the service, the object and the interface of systemd-logind, as sd-bus takes them. */

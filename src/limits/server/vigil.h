@@ -4,7 +4,6 @@
 #define GM_LIMITS_SERVER_VIGIL_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 /* A zeroed vigil may be ended without having begun. */
 struct gm_vigil {

@@ -258,7 +258,7 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
          .offset = offsetof(struct gm_job_data, join),
          .choices = "texts|all|none"},
     };
-    _Static_assert(sizeof(enum gm_data_kind) == sizeof(uint32_t), "a choice is read into an enum");
+    static_assert(sizeof(enum gm_data_kind) == sizeof(uint32_t), "a choice is read into an enum");
     GM_TRY(gm_json_read(job->doc, object, "data", fields, GM_FIELD_COUNT(fields), &job->data, err));
     if (json_is_array(paths))
         GM_TRY(patterns_parse(job, paths, "data.path", &job->data.path, err));

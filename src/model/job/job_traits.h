@@ -4,7 +4,6 @@
 #ifndef GM_MODEL_JOB_TRAITS_H
 #define GM_MODEL_JOB_TRAITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Every trait is false in version 1. */

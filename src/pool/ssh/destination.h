@@ -4,7 +4,6 @@
 #ifndef GM_POOL_SSH_DESTINATION_H
 #define GM_POOL_SSH_DESTINATION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/status.h"

@@ -1,5 +1,6 @@
 /* Python's operators, and attributes and subscripts as Jinja's sandbox looks them up. */
 #include <math.h>
+#include <stdckdint.h>
 
 #include "text/jinja/value.h"
 
@@ -22,15 +23,15 @@ static struct value operate_on_integers(struct machine *m, enum op op, int64_t a
     int64_t result = 1;
     bool overflow = false;
     if (op == OP_ADD) {
-        overflow = __builtin_add_overflow(a, b, &result);
+        overflow = ckd_add(&result, a, b);
     } else if (op == OP_SUBTRACT) {
-        overflow = __builtin_sub_overflow(a, b, &result);
+        overflow = ckd_sub(&result, a, b);
     } else if (op == OP_MULTIPLY) {
-        overflow = __builtin_mul_overflow(a, b, &result);
+        overflow = ckd_mul(&result, a, b);
     } else if (op == OP_POWER) {
         gm_jj_steps_charge(m, b < 64 ? (size_t)b : 64);
         for (int64_t i = 0; i < b && i < 64 && !overflow; i++)
-            overflow = __builtin_mul_overflow(result, a, &result);
+            overflow = ckd_mul(&result, result, a);
     } else if (a == INT64_MIN && b == -1) {
         overflow = true;
     } else {

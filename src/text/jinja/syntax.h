@@ -127,12 +127,12 @@ struct node *gm_jj_node_new(struct parser *p, enum node_kind kind, struct node *
 bool gm_jj_next_token_is(const struct parser *p, const char *word);
 bool gm_jj_accept(struct parser *p, const char *word);
 void gm_jj_expect(struct parser *p, const char *word);
-_Noreturn void gm_jj_raise_unexpected(struct parser *p, const char *expected);
+[[noreturn]] void gm_jj_raise_unexpected(struct parser *p, const char *expected);
 struct node *gm_jj_parse_name(struct parser *p);
 struct node *gm_jj_parse_expression(struct parser *p);
 /* Parses one expression, or a tuple of several separated by commas. */
 struct node *gm_jj_parse_tuple(struct parser *p, bool with_choice);
 struct node *gm_jj_parse_filter(struct parser *p, struct node *operand);
-_Noreturn void gm_jj_refuse_unknown(struct machine *m, const struct node *builtin);
+[[noreturn]] void gm_jj_refuse_unknown(struct machine *m, const struct node *builtin);
 
 #endif

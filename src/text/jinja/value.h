@@ -97,7 +97,7 @@ struct machine {
 enum gm_status gm_jj_run_catching_errors(struct machine *m, void (*work)(void *), void *ctx,
                                          struct gm_error *err);
 void gm_jj_free(struct block *blocks);
-_Noreturn void gm_jj_fail(struct machine *m, enum gm_status status, const char *format, ...)
+[[noreturn]] void gm_jj_fail(struct machine *m, enum gm_status status, const char *format, ...)
     GM_PRINTF(3, 4);
 #define gm_jj_raise(m, ...) gm_jj_fail(m, GM_INVALID, __VA_ARGS__)
 #define gm_jj_refuse(m, ...)                                                                       \

@@ -8,7 +8,7 @@
 #include "rollout/grpo_tasks.h"
 #include "train/compose/compose_prompts.h"
 
-__extension__ typedef unsigned __int128 wide;
+typedef unsigned _BitInt(128) wide;
 
 /* Returns the most FLOPs at which prefix sharing is worthwhile, for work that costs `flops` without
    it. */

@@ -2,8 +2,6 @@
 #ifndef GM_TRAIN_RESULT_CARD_FILE_H
 #define GM_TRAIN_RESULT_CARD_FILE_H
 
-#include <stdbool.h>
-
 #include "base/bytes.h"
 #include "base/status.h"
 

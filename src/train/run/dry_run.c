@@ -144,7 +144,7 @@ static enum gm_status samples_add(json_t *samples, const struct gm_composed *com
     const uint64_t halves = composed->job->objective == GM_OBJECTIVE_DPO ? 2 : 1;
     const uint64_t most = halves == 2 ? 2 * PAIRS : SAMPLES;
     const uint64_t count = gm_composed_sample_counts(composed).training;
-    _Static_assert(2 * PAIRS <= GM_SHOWN_SEQUENCES, "a packed job keeps their places");
+    static_assert(2 * PAIRS <= GM_SHOWN_SEQUENCES, "a packed job keeps their places");
     const struct gm_dataset *tokens = &composed->dataset;
     if (composed->job->data.batched)
         GM_TRY(gm_composed_preview_read(composed, &tokens, err));

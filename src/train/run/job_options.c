@@ -5,7 +5,7 @@
 #include "backend/registry.h"
 #include "base/text.h"
 
-_Static_assert((int)GM_JOB_SETTINGS_MAX >= (int)GM_ARGS_VALUES_MAX, "no setting is left out");
+static_assert((int)GM_JOB_SETTINGS_MAX >= (int)GM_ARGS_VALUES_MAX, "no setting is left out");
 
 /* Returns the --threads option, or else the CPU's thread count. A malformed value is ignored here,
    and refused when the device is opened. */

@@ -4,7 +4,6 @@
 #ifndef GM_TRAIN_RUN_LOSS_LOG_H
 #define GM_TRAIN_RUN_LOSS_LOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/bytes.h"

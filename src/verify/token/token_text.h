@@ -3,8 +3,6 @@
 #ifndef GM_VERIFY_TOKEN_TOKEN_TEXT_H
 #define GM_VERIFY_TOKEN_TOKEN_TEXT_H
 
-#include <stdbool.h>
-
 #include "call/json.h"
 #include "trust/key.h"
 #include "trust/token/token.h"

@@ -1,4 +1,3 @@
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,9 +20,9 @@ static struct context {
     struct counting_card card;
     uint64_t fault_words; /* the address that was last filled with ones */
 } contexts[COUNTING_CARDS_MAX];
-static _Thread_local struct context *context = contexts;
+static thread_local struct context *context = contexts;
 /* The graph being captured, which is represented only by its number of nodes. */
-static _Thread_local uint64_t *capture;
+static thread_local uint64_t *capture;
 static uint64_t sizes[ALLOCATIONS_MAX];
 /* Starting here keeps device addresses above the host's. */
 static _Atomic uint64_t allocation_count = 1024;

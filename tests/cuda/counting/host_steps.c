@@ -103,11 +103,11 @@ static uint64_t scheduler_ns(void)
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 #define WRAP(name)                                                                                 \
-    __typeof__(name) __real_##name, __wrap_##name;                                                 \
+    typeof(name) __real_##name, __wrap_##name;                                                     \
     enum gm_status __wrap_##name
 
-static _Thread_local struct gm_hash running_task;
-static _Thread_local uint64_t root_count;
+static thread_local struct gm_hash running_task;
+static thread_local uint64_t root_count;
 
 WRAP(gm_plan_nearest)
 (const struct gm_program *program, enum gm_trace trace, struct gm_plan_limits limits,
@@ -186,7 +186,7 @@ WRAP(gm_executor_put)
     return GM_OK;
 }
 
-__typeof__(memset) __real_memset, __wrap_memset;
+typeof(memset) __real_memset, __wrap_memset;
 
 /* Skips the backend's clearing of fresh pinned memory, since gigabytes of it cost nothing while
    their pages stay untouched. */

@@ -38,7 +38,7 @@ endfunction()
 set(driver block.c driver.c driver_memory.c driver_work.c memory.c queue.c tensor_cores.c)
 # Read as C++, the kernels keep a word of CUDA's that C++ compilers warn of, and helpers that no
 # kernel uses.
-set(options -std=c++17 -O2 -Wno-unknown-pragmas -Wno-unused-function -fno-math-errno -fno-strict-aliasing)
+set(options -O2 -Wno-unknown-pragmas -Wno-unused-function -fno-math-errno -fno-strict-aliasing)
 # Otherwise every fma is a call into libm. The stand-in runs only where it was built.
 if("avx2" IN_LIST GM_CPU_LEVELS AND EXISTS /proc/cpuinfo)
   file(STRINGS /proc/cpuinfo has_fma REGEX "^flags.* fma .* avx2 " LIMIT_COUNT 1)

@@ -4,8 +4,6 @@
 #ifndef GM_TESTS_CUDA_ORDER_H
 #define GM_TESTS_CUDA_ORDER_H
 
-#include <stdbool.h>
-
 /* Barriers alternate between two sync points, since a thread may reach the next barrier while
    others are still leaving the last. */
 enum fake_point { FAKE_BARRIER_EVEN, FAKE_BARRIER_ODD, FAKE_BEGINNING, FAKE_ENDING, FAKE_POINTS };

@@ -10,7 +10,7 @@ typedef uint8_t u8;
 typedef uint16_t u16;
 typedef uint32_t u32, pred;
 typedef uint64_t u64;
-typedef unsigned __int128 u128;
+typedef unsigned _BitInt(128) u128;
 typedef int8_t s8;
 typedef int16_t s16;
 typedef int32_t s32;

@@ -64,7 +64,7 @@ struct run {
     uint64_t charged, case_count;
 };
 
-static _Noreturn GM_PRINTF(1, 2) void fail(const char *format, ...)
+[[noreturn]] static GM_PRINTF(1, 2) void fail(const char *format, ...)
 {
     va_list args;
     va_start(args, format);

@@ -177,8 +177,8 @@ struct ptx_warp {
 };
 
 void ptx_grid_run(struct ptx_launch *launch);
-_Noreturn void ptx_fault(const struct ptx_warp *warp, const struct ptx_instruction *in,
-                         const char *what);
+[[noreturn]] void ptx_fault(const struct ptx_warp *warp, const struct ptx_instruction *in,
+                            const char *what);
 
 /* Sets the lanes of `mask` in a row. */
 void ptx_row_write(uint32_t *restrict row, const uint32_t *restrict values, uint32_t mask);

@@ -40,7 +40,7 @@ bool ptx_accept(struct ptx_reader *reader, const char *text);
 void ptx_expect(struct ptx_reader *reader, const char *text);
 /* Reads an integer literal, or a float literal as its bits. */
 uint64_t ptx_number(struct ptx_reader *reader);
-_Noreturn void ptx_refuse(const struct ptx_reader *reader, const char *what, const char *text);
+[[noreturn]] void ptx_refuse(const struct ptx_reader *reader, const char *what, const char *text);
 
 /* ---- names.c ---- */
 

@@ -1,4 +1,4 @@
-/* Plain C17, the level every machine has; fmaf is exact everywhere, in hardware or not. */
+/* Plain C, the level every machine has; fmaf is exact everywhere, in hardware or not. */
 #include <math.h>
 #include <stdint.h>
 #include <string.h>

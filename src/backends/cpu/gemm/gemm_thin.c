@@ -132,7 +132,7 @@ static void run_columns_item(void *ctx, size_t index, size_t thread_index)
     const struct gm_gemm *gemm = thin->gemm;
     const size_t column = index * thin->item_columns;
     const size_t width = gm_size_min(thin->columns - column, thin->item_columns);
-    _Alignas(GM_GEMM_ALIGN_BYTES) float chains[THIN_MAX * CHAINS_PITCH];
+    alignas(GM_GEMM_ALIGN_BYTES) float chains[THIN_MAX * CHAINS_PITCH];
     (void)thread_index;
     for (size_t k = 0; k < gemm->k; k += PIECE_TERMS) {
         const size_t end = gm_size_min(k + PIECE_TERMS, gemm->k);

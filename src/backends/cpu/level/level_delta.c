@@ -7,7 +7,7 @@
 enum { LANES = 32, CHAINS = 4, CACHE_LINE_FLOATS = 16 };
 
 struct lines {
-    _Alignas(64) float at[GM_DELTA_DIM_MAX][LANES];
+    alignas(64) float at[GM_DELTA_DIM_MAX][LANES];
     size_t n;     /* the elements in each row or column of the state */
     size_t count; /* the lanes in use; the others compute on zeros */
 };

@@ -29,12 +29,12 @@ struct band {
 };
 
 struct tile {
-    _Alignas(LINE_BYTES) uint32_t words[WORDS][ROWS];
+    alignas(LINE_BYTES) uint32_t words[WORDS][ROWS];
 };
 
 /* A staging buffer for decoded rows, before they are transposed into a tile. */
 union rows {
-    _Alignas(LINE_BYTES) float singles[ROWS][WORDS];
+    alignas(LINE_BYTES) float singles[ROWS][WORDS];
     uint16_t halves[ROWS][2 * WORDS];
 };
 

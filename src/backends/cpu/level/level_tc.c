@@ -86,6 +86,6 @@ ALL_ROWS(KERNEL, 4, 2)
     }
 /* clang-format on */
 
-_Static_assert(GM_TC_24 == 4, "there is a level for every rule");
+static_assert(GM_TC_24 == 4, "there is a level for every rule");
 
 const struct gm_gemm_level GM_LEVEL(gm_gemm_tc)[4] = {LEVEL(1), LEVEL(2), LEVEL(3), LEVEL(4)};

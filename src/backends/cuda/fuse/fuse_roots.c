@@ -6,7 +6,7 @@
 #include "base/mem.h"
 
 enum { PARENTS_NODES, PARENTS_ROOTS, PARENTS_FIRST, PARENTS_COUNT };
-_Static_assert(GM_PLAN_ALIGN_BYTES == 512, "as gm_k_hash_chunks_tree takes its rows");
+static_assert(GM_PLAN_ALIGN_BYTES == 512, "as gm_k_hash_chunks_tree takes its rows");
 static const uint64_t LATE_VALUES_BYTES_MAX = 128 << 20;
 
 static bool is_multi_chunk_hash(const struct work *w, uint32_t s)
@@ -156,7 +156,7 @@ enum gm_status gm_cuda_roots_defer(struct work *w, struct gm_cuda_fused *out)
     for (uint32_t i = 0; i < out->late_count; i++) {
         const uint32_t s = lates[i].step;
         struct gm_step_arg *first = &args_of(w, s)[HASH_FIRST];
-        _Static_assert((int)HASH_FIRST == (int)PARENTS_FIRST, "both kernels name the root there");
+        static_assert((int)HASH_FIRST == (int)PARENTS_FIRST, "both kernels name the root there");
         out->late_roots[i] = (uint32_t)first->number;
         first->number = w->list.plan->record_count + i;
         deferred_input_keep_alive(w, &lates[i], out);

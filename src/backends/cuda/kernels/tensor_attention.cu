@@ -89,7 +89,7 @@ static __device__ __forceinline__ void gm_ta_max_pass(float row_max[2],
                                                       const gm_ta_keys &in,
                                                       gm_ta_pair<PANELS> *stages)
 {
-    enum { STAGES = gm_ta_pair<PANELS>::STAGES };
+    constexpr int STAGES = gm_ta_pair<PANELS>::STAGES;
     const gm_u32 begin = in.sight.begin, end = in.sight.end;
     float s[GM_AT_COLUMNS][4];
     auto fetch = [&](gm_u32 stage, gm_u32 first) {
@@ -140,7 +140,7 @@ static __device__ __forceinline__ void gm_ta_values_pass(
     const gm_u32 queries[PANELS][GM_AT_STEPS][4], const gm_ta_keys &in, gm_ta_pair<PANELS> *stages,
     gm_u32 panel)
 {
-    enum { STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS> };
+    constexpr int STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS>;
     constexpr bool streamed = GM_TA_STREAMED<PANELS>;
     const gm_u32 begin = in.sight.begin, end = in.sight.end;
     float s[GM_AT_COLUMNS][4], acc[OUT_PANELS * GM_AT_COLUMNS][4] = {};
@@ -181,7 +181,7 @@ template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float *m, float *l,
                                                      float *o, gm_u32 *copy, gm_u64 grid_y)
 {
-    enum { OUT_PANELS = GM_TA_MADE<PANELS> };
+    constexpr int OUT_PANELS = GM_TA_MADE<PANELS>;
     gm_ta_pair<PANELS> *stages = gm_ta_shared_stages<PANELS, gm_ta_pair<PANELS>>();
     const gm_ta_plane p = gm_ta_plane_of(grid_y / gm_ta_blocks_per_head<PANELS>(x.dims), x);
     const gm_u32 panel = grid_y % gm_ta_blocks_per_head<PANELS>(x.dims) * OUT_PANELS;

@@ -76,7 +76,7 @@ static __device__ __forceinline__ gm_ta_slope gm_ta_score_grad(float score, floa
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *dq, gm_u64 grid_y)
 {
-    enum { STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS> };
+    constexpr int STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS>;
     gm_ta_pair<PANELS> *stages = gm_ta_shared_stages<PANELS, gm_ta_pair<PANELS>>();
     const gm_ta_plane p = gm_ta_plane_of(grid_y / gm_ta_blocks_per_head<PANELS>(x.dims), x);
     constexpr bool streamed = GM_TA_STREAMED<PANELS>;
@@ -221,7 +221,7 @@ static __device__ __forceinline__ void gm_ta_grad_kv(const gm_ta_args &x, const 
                                                      gm_ta_queries<PANELS> *stages, gm_u64 plane,
                                                      gm_u32 panel)
 {
-    enum { STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS> };
+    constexpr int STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS>;
     constexpr bool wide = PANELS >= GM_TA_WIDE, streamed = GM_TA_STREAMED<PANELS>;
     const gm_ta_plane p = gm_ta_plane_of(plane, x);
     const gm_ta_head<const gm_half> q = gm_ta_operand_head(x.q, x, p.batch, x.heads, p.head);

@@ -21,14 +21,12 @@
 
 #ifdef GM_WGMMA
 
-enum {
-    /* Loads run this many stages ahead. */
-    GM_TW_AHEAD = GM_TW_STAGES - 2,
-    /* One wgmma consumes 16 terms. */
-    GM_TW_STEP_WORDS = 8,
-    /* A warp holds this many accumulator fragments of 16 x 8. */
-    GM_TW_EIGHTS = GM_TW_COLS / 8,
-};
+/* Loads run this many stages ahead. */
+constexpr int GM_TW_AHEAD = GM_TW_STAGES - 2;
+/* One wgmma consumes 16 terms. */
+constexpr int GM_TW_STEP_WORDS = 8;
+/* A warp holds this many accumulator fragments of 16 x 8. */
+constexpr int GM_TW_EIGHTS = GM_TW_COLS / 8;
 
 /* Returns the wgmma descriptor of 128-byte rows in shared memory with the 128-byte swizzle (PTX
    ISA, "Matrix Descriptor Format"). The address and both offsets are in units of 16 bytes, and the

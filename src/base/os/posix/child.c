@@ -50,8 +50,8 @@ static void streams_connect(const int given[static STREAMS])
 }
 
 /* This runs between vfork and exec, with all signals blocked, and so makes only system calls. */
-static _Noreturn void child_exec(const struct gm_child_setup *setup,
-                                 const int streams[static STREAMS], pid_t parent)
+[[noreturn]] static void child_exec(const struct gm_child_setup *setup,
+                                    const int streams[static STREAMS], pid_t parent)
 {
     sigset_t none;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "base/os/posix/native.h"
 
-_Static_assert(GM_PATH_MAX >= PATH_MAX, "realpath may write that much");
+static_assert(GM_PATH_MAX >= PATH_MAX, "realpath may write that much");
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): Windows rewrites it. */
 void gm_path_import(char *path)

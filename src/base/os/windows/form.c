@@ -97,7 +97,7 @@ struct gm_form *gm_form_open(const char *title, const char *const labels[static 
 {
     static const wchar_t NAME[] = L"Local\\gradmill-dialog";
     /* An empty template gives the window a font, and the keyboard's usual behaviour. */
-    static const _Alignas(DWORD) struct {
+    static const alignas(DWORD) struct {
         DLGTEMPLATE head;
         WORD menu, class, title, points;
         wchar_t font[sizeof "Segoe UI"];

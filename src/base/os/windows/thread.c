@@ -23,7 +23,7 @@ struct gm_locale {
 };
 
 static struct gm_locale c_locale, host_locale;
-static _Thread_local struct gm_locale *current = &host_locale;
+static thread_local struct gm_locale *current = &host_locale;
 
 struct gm_locale *gm_locale_c_new(void)
 {

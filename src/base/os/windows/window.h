@@ -3,7 +3,6 @@
 #ifndef GM_BASE_OS_WINDOWS_WINDOW_H
 #define GM_BASE_OS_WINDOWS_WINDOW_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <windows.h>

@@ -4,7 +4,6 @@
 #define GM_BROKER_SERVER_BACKUP_BACKUP_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/status.h"

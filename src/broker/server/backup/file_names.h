@@ -2,7 +2,6 @@
 #ifndef GM_BROKER_SERVER_BACKUP_FILE_NAMES_H
 #define GM_BROKER_SERVER_BACKUP_FILE_NAMES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/status.h"

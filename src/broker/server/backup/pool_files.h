@@ -4,8 +4,6 @@
 #ifndef GM_BROKER_SERVER_BACKUP_POOL_FILES_H
 #define GM_BROKER_SERVER_BACKUP_POOL_FILES_H
 
-#include <stdbool.h>
-
 #include "base/status.h"
 
 /* Returns GM_EXISTS if the two folders belong to different pools. */

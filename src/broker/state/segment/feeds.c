@@ -8,7 +8,7 @@
 #include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
 
-_Static_assert((int)GM_FEED_BYTES == (int)GM_FEED_ENCODED_BYTES, "messages carry whole feeds");
+static_assert((int)GM_FEED_BYTES == (int)GM_FEED_ENCODED_BYTES, "messages carry whole feeds");
 
 static const struct gm_hash none;
 
