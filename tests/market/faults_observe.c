@@ -373,7 +373,7 @@ static void posting_observe(struct gm_faults *faults, struct gm_bytes token)
     if (faults->posting_count == faults->posting_capacity) {
         faults->posting_capacity = 2 * faults->posting_capacity + 256;
         faults->postings =
-            realloc(faults->postings, faults->posting_capacity * sizeof *faults->postings);
+            gm_mem_resize(faults->postings, faults->posting_capacity, sizeof *faults->postings);
         cr_assert_not_null(faults->postings);
     }
     struct gm_faults_posting *posting = &faults->postings[faults->posting_count++];

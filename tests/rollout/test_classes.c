@@ -209,8 +209,9 @@ static void step_make(const struct job *job, uint32_t longest, struct step *out)
         uint64_t index;
         const struct gm_decode_request request =
             gm_composed_decode_request(&job->composed, (struct gm_rollout_batch){0, 0}, i, &index);
-        uint32_t *row = out->answers + (size_t)(i % rows) * seq +
-                        gm_feed_output_at(&out->recipe, i / rows, GM_ROLLOUT_CHOSEN) / sizeof *row;
+        const size_t first =
+            gm_feed_output_at(&out->recipe, i / rows, GM_ROLLOUT_CHOSEN) / sizeof *out->answers;
+        uint32_t *row = out->answers + first + (size_t)(i % rows) * seq;
         gm_prompt_row_write(&request, i, seq, out->prompts + i * gm_prompt_row_words(seq));
         memset(row, 0xff, seq * sizeof *row);
         memcpy(row + request.count - 1, answers.tokens[i],

@@ -40,7 +40,7 @@ int main(void)
             request ? render_result_json(json_array_get(request, 0), json_array_get(request, 1))
                     : NULL;
         if (!reply || json_dumpf(reply, stdout, 0) != 0 || puts("") < 0 || fflush(stdout) != 0)
-            return 1;
+            exit(1);
         json_decref(request);
         json_decref(reply);
     }

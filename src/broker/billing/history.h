@@ -3,7 +3,6 @@
 #ifndef GM_BROKER_BILLING_HISTORY_H
 #define GM_BROKER_BILLING_HISTORY_H
 
-#include "broker/billing/pay.h"
 #include "broker/state/state.h"
 #include "trust/token/token_posting.h"
 

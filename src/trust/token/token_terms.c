@@ -64,7 +64,8 @@ enum gm_status gm_terms_token_sign(const struct gm_terms_token *terms, const str
                                    struct gm_buf *out, struct gm_error *err)
 {
     struct gm_buf payload;
-    const uint64_t *numbers = &terms->terms.price;
+    uint64_t numbers[GM_TERMS_NUMBERS];
+    memcpy(numbers, &terms->terms, sizeof numbers);
     gm_buf_init(&payload, GM_TOKEN_BYTES_MAX);
     gm_cbor_put_map(&payload, 4);
     gm_claim_put_u64(&payload, GM_CLAIM_IAT, terms->issued_s);
@@ -154,13 +155,14 @@ static enum gm_status shares_read(struct gm_cbor_reader *r, struct gm_terms *ter
 
 static enum gm_status read_body(struct gm_cbor_reader *r, struct gm_terms_token *terms)
 {
-    uint64_t *numbers = &terms->terms.price;
+    uint64_t numbers[GM_TERMS_NUMBERS];
     GM_TRY(gm_cbor_map_key(r, GM_CLAIM_TERMS, "terms"));
     GM_TRY(gm_cbor_map_begin(r, "terms", NULL));
     GM_TRY(gm_claim_u64(r, 1, "from", &terms->from_s));
     GM_TRY(gm_claim_text(r, 2, "currency", terms->terms.currency, sizeof terms->terms.currency));
     for (int i = 0; i < GM_TERMS_NUMBERS; i++)
         GM_TRY(gm_claim_u64(r, i + 3, "number", &numbers[i]));
+    memcpy(&terms->terms, numbers, sizeof numbers);
     GM_TRY(operators_read(r, &terms->terms));
     GM_TRY(contracts_read(r, &terms->terms));
     GM_TRY(shares_read(r, &terms->terms));

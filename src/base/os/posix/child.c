@@ -80,7 +80,7 @@ static enum gm_status child_fork(struct gm_child *child, const struct gm_child_s
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
     /* NOLINTBEGIN(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */
-    const pid_t pid = vfork();
+    const pid_t pid = vfork(); /* NOLINT(bugprone-unsafe-functions) */
     if (pid == 0)
         child_exec(setup, streams, parent);
     /* NOLINTEND(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */

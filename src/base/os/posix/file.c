@@ -209,6 +209,7 @@ FILE *gm_file_stdio(struct gm_file *file)
 
 size_t gm_stdio_line_read(FILE *stream, char **line, size_t *room_bytes)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the caller keeps the line */
     const ssize_t size_bytes = getline(line, room_bytes, stream);
     return size_bytes < 0 ? 0 : (size_t)size_bytes;
 }
