@@ -52,9 +52,9 @@ advice_expect "conflict with this system's glibc"
 glibc_declare 1 'not C++'
 advice_expect 'cannot compile an empty file'
 glibc_declare 0 ''
-export NVCC_CCBIN="$work/no-g++"
+export NVCC_APPEND_FLAGS="-ccbin $work/no-g++" # An nvcc that is a script may set NVCC_CCBIN itself.
 advice_expect 'needs a g++'
 printf '#!/bin/sh\nexec g++ -U__GNUC__ -D__GNUC__=99 "$@"\n' >"$work/g++"
 chmod +x "$work/g++"
-NVCC_CCBIN=$work/g++
+NVCC_APPEND_FLAGS="-ccbin $work/g++"
 advice_expect 'needs a g++'

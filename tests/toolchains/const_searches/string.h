@@ -1,4 +1,6 @@
 /* Imitates a C library whose searches keep their argument's const, as C23 asks. */
+#ifndef GM_CONST_SEARCHES_STRING_H
+#define GM_CONST_SEARCHES_STRING_H
 #pragma GCC system_header
 #include_next <string.h>
 
@@ -10,4 +12,5 @@
 #define strrchr(s, c)   GM_AS_CONST_AS(s, char, strrchr(s, c))
 #define strstr(s, t)    GM_AS_CONST_AS(s, char, strstr(s, t))
 #define strpbrk(s, t)   GM_AS_CONST_AS(s, char, strpbrk(s, t))
+#endif
 #endif
