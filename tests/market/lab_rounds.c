@@ -34,7 +34,7 @@ static void zeros_write(const char *folder, const char *name, struct gm_bytes pr
     (void)snprintf(path, PATH_SIZE, "%s/%s", folder, name);
     cr_assert_not_null(file = fopen(path, "wb"));
     cr_assert_eq(fwrite(prefix.data, 1, prefix.size_bytes, file), prefix.size_bytes);
-    cr_assert_geq(fputs(header, file), 0);
+    cr_assert_ge(fputs(header, file), 0);
     cr_assert(fseek(file, size_bytes - 1, SEEK_CUR) == 0 && fputc(0, file) == 0);
     cr_assert_eq(fclose(file), 0);
 }
