@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "kernels/num/gumbel.h"
 #include "rollout/cache_rows.h"
+#include "rollout/prefix.h"
 
 struct slot {
     const struct gm_decode_request *request; /* NULL if the slot is free */
@@ -27,8 +28,10 @@ struct decoder {
     const struct gm_decoding *config;
     const struct gm_decode_request *next, *end;
     uint32_t begun; /* how many answers to the request `next` have begun */
-    /* the KV cache rows of that request's prompt, held once its first answer has begun */
+    /* the KV cache rows of a prefix, which are held until `heirs` more answers have begun from it
+     */
     struct gm_cache_run shared;
+    uint32_t heirs;
     /* In a recurrent model, an answer stays in the row of the batch that has its state. */
     bool recurrent;
     /* This saves the prompt's recurrent state while the prefill is used for replies. */
@@ -53,13 +56,6 @@ enum gm_status gm_decode_profile_check(enum gm_profile profile, struct gm_error 
 
 /* ---- fitting the batch into device memory ---- */
 
-/* Returns how many tokens of a prompt its answers share in the KV cache. That is all but the last,
-   from which each answer's first token is sampled. */
-static uint32_t shared_prompt_tokens(const struct gm_decode_request *request)
-{
-    return request->count - 1;
-}
-
 /* Returns the memory that decoding may use: three quarters of what the weights leave on the
    device. */
 static uint64_t memory_budget_bytes(const struct gm_decoding *config)
@@ -82,7 +78,7 @@ static struct gm_decode_shape ideal_decode_shape(const struct decoder *d)
         assert(at->count > 0 && at->tokens_max > 0 && at->answer_count > 0);
         shape.keys = (uint32_t)gm_u64_max(shape.keys, at->count - 1 + at->tokens_max);
         answers += at->answer_count;
-        rows += shared_prompt_tokens(at) + (uint64_t)at->answer_count * at->tokens_max;
+        rows += at->count - 1 + (uint64_t)at->answer_count * at->tokens_max;
     }
     shape.rows = (uint32_t)gm_u64_min(answers, config->slots_max != 0 ? config->slots_max
                                                                       : GM_DECODE_SLOTS_MAX);
@@ -146,26 +142,50 @@ static enum gm_status device_prepare_with_retries(struct decoder *d, struct gm_e
 
 /* ---- slots ---- */
 
+static bool own_rows_allocate(struct decoder *d, struct slot *slot)
+{
+    return gm_cache_rows_allocate(
+        &d->rows, d->next->count - 1 - d->shared.count + d->next->tokens_max, &slot->own);
+}
+
+/* Allocates the rows of a new prefix, and those of the first answer behind it. A recurrent state
+   cannot be cut back to a prefix, so there each request stands alone. */
+static bool prefix_begin(struct decoder *d, struct slot *slot)
+{
+    const struct gm_prefix prefix = gm_prefix_choose(d->next, d->recurrent ? d->next + 1 : d->end);
+    if (!gm_cache_rows_allocate(&d->rows, prefix.count, &d->shared))
+        return false;
+    if (!own_rows_allocate(d, slot)) {
+        gm_cache_rows_release(&d->rows, d->shared);
+        return false;
+    }
+    d->heirs = prefix.answer_count;
+    return true;
+}
+
 /* Starts the next answer in a free slot. Returns false if the KV cache has no room for it now. */
 static bool slot_next_answer_start(struct decoder *d, struct slot *slot)
 {
     const struct gm_decode_request *request = d->next;
-    const bool first = d->begun == 0;
-    if (first && !gm_cache_rows_allocate(&d->rows, shared_prompt_tokens(request), &d->shared))
-        return false;
-    if (!gm_cache_rows_allocate(&d->rows, request->tokens_max, &slot->own)) {
-        if (first)
-            gm_cache_rows_release(&d->rows, d->shared);
-        return false;
+    if (d->heirs > 0 && !own_rows_allocate(d, slot)) {
+        if (d->rows.count > (d->shared.count > 0))
+            return false;
+        /* No answer is left to free rows, and the prefix leaves no gap for this longer one. */
+        assert(d->begun == 0);
+        gm_cache_rows_release(&d->rows, d->shared);
+        d->heirs = 0;
     }
+    const bool first = d->heirs == 0;
+    if (first && !prefix_begin(d, slot))
+        return false;
     slot->request = request;
     slot->number = request->first_number + d->begun++;
     slot->shared = d->shared;
-    slot->position = d->shared.count;
+    slot->position = request->count - 1;
     slot->filled = first ? 0 : d->shared.count;
-    if (d->begun < request->answer_count) {
+    if (--d->heirs > 0)
         gm_cache_rows_retain(&d->rows, d->shared);
-    } else {
+    if (d->begun == request->answer_count) {
         d->next++;
         d->begun = 0;
     }

@@ -2,8 +2,8 @@
    fixed batch would mostly wait for its longest one.
 
    The decoder therefore uses continuous batching. It prefills a prompt into the KV cache, where the
-   answers to that prompt share it. Each decode step then samples one token for every running
-   answer, and when an answer ends, the next one takes its slot.
+   answers to that prompt share it, as prompts share what they begin with. Each decode step then
+   samples one token for every running answer, and when an answer ends, the next one takes its slot.
 
    An answer may have several turns. It then keeps its slot and its KV cache while it waits for a
    reply, such as a tool's result, and only the reply's tokens are prefilled.

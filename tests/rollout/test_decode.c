@@ -241,15 +241,15 @@ static void same_answers_with_slots_check(struct trial *t, const struct gm_decod
 static void families_check(enum gm_profile profile)
 {
     const uint32_t *tokens = prompt_tokens();
-    const struct gm_decode_request requests[] = {{tokens, 1, 9, &ends, 0, 2},
-                                                 {tokens + 1, 15, 5, &ends, 2, 3},
-                                                 {tokens + 2, 6, 14, &ends, 7, 1},
-                                                 {tokens + 3, 2, 1, &ends, 8, 2}};
+    const struct gm_decode_request requests[] = {
+        {tokens, 1, 9, &ends, 0, 2},      {tokens + 1, 15, 5, &ends, 2, 3},
+        {tokens + 2, 6, 14, &ends, 7, 1}, {tokens + 2, 11, 3, &ends, 10, 1},
+        {tokens + 2, 8, 4, &ends, 11, 1}, {tokens + 3, 2, 1, &ends, 8, 2}};
     for (size_t i = 0; i < FAMILY_CONFIGS; i++) {
         struct trial t;
         fixture_open(&t, family_configs[i], profile);
-        answers_check(&t, requests, 4);
-        same_answers_with_slots_check(&t, requests, 4, 1 + 2 * (i % 2));
+        answers_check(&t, requests, 6);
+        same_answers_with_slots_check(&t, requests, 6, 1 + 2 * (i % 2));
         fixture_close(&t);
     }
 }
@@ -369,6 +369,61 @@ Test(decode, a_recurrent_model_reads_a_prompt_once_and_in_large_batches)
     t.decoding.device->ops = &ops;
     same_answers_with_slots_check(&t, &request, 1, 2);
     cr_assert_le(run_count, 3 + 2 * request.tokens_max);
+    fixture_close(&t);
+}
+
+/* Alone, the first prompt takes three runs, and each of the others would take as many. The second
+   is so much longer that its own tokens fill a large batch. */
+Test(decode, prompts_that_begin_alike_read_their_prefix_once)
+{
+    enum { PREFIX = 2 * 256 + 64, COUNT = 9 };
+    static uint32_t prompts[COUNT][PREFIX + 257];
+    struct gm_decode_request requests[COUNT];
+    struct trial t;
+    for (uint32_t i = 0; i < COUNT; i++) {
+        memcpy(prompts[i], prompt_tokens(), sizeof prompts[i]);
+        prompts[i][PREFIX] = i;
+        requests[i] =
+            (struct gm_decode_request){prompts[i], PREFIX + (i == 1 ? 257 : 1), 1, &ends, i, 1};
+    }
+    fixture_open(&t, FAMILY("llama", ""), GM_PROFILE_EXACT);
+    answers_check(&t, requests, COUNT);
+    struct gm_device_ops ops = *(real_ops = t.decoding.device->ops);
+    ops.run = run_counted;
+    t.decoding.device->ops = &ops;
+    same_answers_with_slots_check(&t, requests, COUNT, 1);
+    cr_assert_eq(run_count, 3 + 1 + COUNT);
+    fixture_close(&t);
+}
+
+/* The cache holds little more than the longest sequence, so a prefix often lies in its way. */
+Test(decode, prefixes_of_any_lengths_leave_the_answers_as_they_are_in_a_small_cache)
+{
+    enum { COUNT = 24, LONGEST = 30 };
+    struct trial t;
+    fixture_open(&t, FAMILY("mistral", ",\"sliding_window\":9"), GM_PROFILE_EXACT);
+    for (uint64_t seed = 0; seed < 4; seed++) {
+        uint32_t prompts[COUNT][LONGEST];
+        struct gm_decode_request requests[COUNT];
+        for (uint32_t i = 0; i < COUNT; i++) {
+            const struct gm_philox any = gm_philox(seed, i, 0);
+            memcpy(prompts[i], prompt_tokens() + i / 5, sizeof prompts[i]);
+            prompts[i][any.word[0] % LONGEST] = 0;
+            requests[i] = (struct gm_decode_request){
+                prompts[i], 1 + any.word[1] % LONGEST,   1 + any.word[2] % 6, &ends,
+                2 * i,      any.word[3] % 8 == 0 ? 2 : 1};
+        }
+        struct gm_workspace workspace = {.device = t.decoding.device};
+        struct gm_decode_device kept = {.workspace = &workspace,
+                                        .shape = {.profile = GM_PROFILE_EXACT,
+                                                  .rows = 4,
+                                                  .keys = LONGEST + 6,
+                                                  .cache_rows = LONGEST + 6}};
+        t.decoding.kept = &kept;
+        answers_check(&t, requests, COUNT);
+        gm_decode_device_clear(&kept);
+        cr_assert(gm_workspace_release(&workspace));
+    }
     fixture_close(&t);
 }
 

@@ -52,14 +52,21 @@ static float *scores_of(const struct job *job, size_t thread_index)
 
 /* Computes the scores of `count` queries for keys [from, end), which must be all cached or all
    new. */
-static void scores_make(const struct job *job, const float *q, size_t count, struct sequence keys,
-                        size_t from, size_t end, float *scores)
+static void run_scores_make(const struct job *job, const float *q, size_t count,
+                            struct sequence keys, size_t from, size_t end, float *scores)
 {
     if (from >= end)
         return;
     const struct gm_matrix matrix = {(const uint8_t *)row_at(job, keys, from), GM_DTYPE_F32,
                                      end - from, job->head_dim, job->step * sizeof(float)};
     GM_LEVEL(gm_matvec_rows)(&matrix, q, count, scores + from, job->width);
+}
+
+static void scores_make(const struct job *job, const float *q, size_t count, struct sequence keys,
+                        size_t from, size_t end, float *scores)
+{
+    run_scores_make(job, q, count, keys, from, gm_size_min(keys.past, end), scores);
+    run_scores_make(job, q, count, keys, gm_size_max(from, keys.past), end, scores);
 }
 
 /* Turns scores into unnormalized softmax weights in place, and returns their sum. */
@@ -121,8 +128,7 @@ static void heads_attend(const struct job *job, size_t at, struct sequence keys,
     const float *q = (const float *)job->call->in[Q] + at;
     float *scores = scores_of(job, thread_index);
     float *o = (float *)job->call->out[0] + at;
-    scores_make(job, q, job->item_heads, keys, from, gm_size_min(keys.past, end), scores);
-    scores_make(job, q, job->item_heads, keys, gm_size_max(from, keys.past), end, scores);
+    scores_make(job, q, job->item_heads, keys, from, end, scores);
     for (size_t i = 0; i < job->item_heads; i++)
         head_output_compute(job, values, scores + i * job->width, from, end, o + i * job->head_dim);
 }
@@ -284,8 +290,8 @@ static bool is_one_prompt(const struct job *job, size_t plane)
     bool one = job->item_tokens > 1 && first.end > 0;
     for (size_t t = 0; one && t < job->item_tokens; t++) {
         const struct gm_span span = cache_span_of(job, plane + t * job->heads);
-        one = span.end == first.end + t && span.end <= span.shared &&
-              span.shared_row == first.shared_row;
+        one = span.end == first.end + t && span.shared == first.shared &&
+              span.shared_row == first.shared_row && span.own_row == first.own_row;
     }
     return one;
 }
