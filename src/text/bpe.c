@@ -33,7 +33,8 @@ enum gm_status gm_bpe_merges_init(struct gm_bpe *bpe, size_t merge_count)
     while (bpe->merge_places <= 2 * merge_count)
         bpe->merge_places *= 2;
     bpe->merges = gm_mem_new(bpe->merge_places, sizeof *bpe->merges);
-    if (bpe->merges == NULL)
+    bpe->reached = gm_mem_new(bpe->vocab.place_count, sizeof *bpe->reached);
+    if (bpe->merges == NULL || bpe->reached == NULL)
         return GM_NO_MEMORY;
     memset(bpe->merges, 0xff, bpe->merge_places * sizeof *bpe->merges);
     return GM_OK;
@@ -48,7 +49,9 @@ void gm_bpe_fini(struct gm_bpe *bpe)
 {
     gm_vocab_fini(&bpe->vocab);
     gm_mem_free(bpe->merges);
+    gm_mem_free(bpe->reached);
     bpe->merges = NULL;
+    bpe->reached = NULL;
 }
 
 void gm_bpe_scratch_fini(struct gm_bpe_room *room)
@@ -192,12 +195,13 @@ static void id_put(struct gm_buf *ids, uint32_t id)
 enum gm_status gm_bpe_word_encode(const struct gm_bpe *bpe, struct gm_bpe_room *room,
                                   struct gm_bytes word, struct gm_buf *ids)
 {
-    if (bpe->whole_first || word.size_bytes == 1) {
-        uint32_t id = gm_vocab_find(&bpe->vocab, word);
-        if (id != GM_VOCAB_ENTRY_NONE) {
-            id_put(ids, id);
-            return ids->status;
-        }
+    const uint32_t whole = gm_vocab_find(&bpe->vocab, word);
+    atomic_bool *reached = whole < bpe->vocab.place_count ? &bpe->reached[whole] : NULL;
+    if (whole != GM_VOCAB_ENTRY_NONE &&
+        (bpe->whole_first || word.size_bytes == 1 ||
+         (reached != NULL && atomic_load_explicit(reached, memory_order_relaxed)))) {
+        id_put(ids, whole);
+        return ids->status;
     }
     GM_TRY(scratch_reserve(room, word.size_bytes));
     uint32_t count = symbols_read(bpe, room->symbols, word);
@@ -206,6 +210,9 @@ enum gm_status gm_bpe_word_encode(const struct gm_bpe *bpe, struct gm_bpe_room *
         candidate_add(bpe, room, i);
     while (room->heap_count > 0)
         merge_apply(bpe, room, heap_pop(room));
+    if (reached != NULL && count > 0 && room->symbols[0].after == END &&
+        room->symbols[0].id == whole)
+        atomic_store_explicit(reached, true, memory_order_relaxed);
     for (uint32_t i = 0; count > 0 && i != END; i = room->symbols[i].after)
         id_put(ids, room->symbols[i].id);
     return ids->status;

@@ -3,6 +3,8 @@
 #ifndef GM_TEXT_BPE_H
 #define GM_TEXT_BPE_H
 
+#include <stdatomic.h>
+
 #include "text/vocab.h"
 
 struct gm_merge {
@@ -14,7 +16,10 @@ struct gm_bpe {
     struct gm_vocab vocab;
     struct gm_merge *merges; /* a hash table */
     size_t merge_places;     /* the number of slots in `merges`, a power of two */
-    bool characters;         /* The initial symbols are characters, not bytes. */
+    /* Most words are one token, but the merges need not lead to it. For each id below
+       vocab.place_count, this says whether they were seen to. Any thread may set a flag. */
+    atomic_bool *reached;
+    bool characters;  /* The initial symbols are characters, not bytes. */
     bool whole_first; /* A word that is in the vocabulary is one token, regardless of the merges. */
     bool unknown_fused;  /* A run of unknown characters becomes a single token. */
     uint32_t bytes[256]; /* each byte's fallback token, or GM_VOCAB_ENTRY_NONE */
