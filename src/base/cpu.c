@@ -3,7 +3,7 @@
 #if defined(__x86_64__)
 #include <cpuid.h>
 
-enum { ASKED = 1, AVX2 = 2, AVX2_DOT = 4, AVX512 = 8, AVX512_DOT = 16 };
+enum { ASKED = 1, AVX2 = 2, AVX2_DOT = 4, AVX512 = 8, AVX512_DOT = 16, SHA = 32 };
 
 static bool has_all(unsigned bits, unsigned wanted)
 {
@@ -22,7 +22,7 @@ static unsigned features_ask(void)
     if (!has_all(saved, SAVES_YMM) || !__get_cpuid_count(7, 0, &a, &b, &c, &d) ||
         !has_all(b, bit_AVX2))
         return ASKED;
-    unsigned features = ASKED | AVX2;
+    unsigned features = ASKED | AVX2 | (has_all(b, bit_SHA) ? SHA : 0);
     if (has_all(saved, SAVES_ZMM) &&
         has_all(b, bit_AVX512F | bit_AVX512VL | bit_AVX512BW | bit_AVX512DQ))
         features |= AVX512 | (has_all(c, bit_AVX512VNNI) ? AVX512_DOT : 0);
@@ -83,6 +83,15 @@ bool gm_cpu_has_dot(enum gm_cpu_level level)
     default:
         return false;
     }
+}
+
+bool gm_cpu_has_sha(void)
+{
+#if defined(__x86_64__)
+    return has(SHA);
+#else
+    return false;
+#endif
 }
 
 enum gm_cpu_level gm_cpu_level_best(void)

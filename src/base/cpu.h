@@ -21,6 +21,8 @@ const char *gm_cpu_level_name(enum gm_cpu_level level);
 bool gm_cpu_level_available(enum gm_cpu_level level);
 /* Whether an available level also multiplies bytes four at a time: AVX-VNNI, AVX-512 VNNI, sdot. */
 bool gm_cpu_has_dot(enum gm_cpu_level level);
+/* Whether it has x86-64's instructions for SHA-256. */
+bool gm_cpu_has_sha(void);
 /* The highest available level. */
 enum gm_cpu_level gm_cpu_level_best(void);
 

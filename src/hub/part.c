@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "trust/sha256.h"
 
 enum { SHA1_DIGITS = 2 * SHA1_DIGEST_LENGTH, SHA256_DIGITS = 2 * crypto_hash_sha256_BYTES };
 
@@ -32,7 +33,7 @@ static void hash_add(struct gm_hub_part *part, const void *data, size_t size_byt
     if (strlen(part->hash) == SHA1_DIGITS)
         SHA1Update(&part->sha1, data, size_bytes);
     else
-        (void)crypto_hash_sha256_update(&part->sha256, data, size_bytes);
+        gm_sha256_update(&part->sha256, (struct gm_bytes){data, size_bytes});
     part->done_bytes += size_bytes;
 }
 

@@ -276,22 +276,30 @@ static enum gm_status lora_product_add(float *weight, const struct gm_tensor_des
                                        bool in_out, const float *a, const float *b, uint64_t rank,
                                        float scale, struct gm_error *err)
 {
+    enum { STRIP = 16 }; /* The sums of this many columns stay in vector registers. */
     const uint64_t rows = desc->dims[0], columns = desc->dims[1];
-    double *sums = gm_mem_new(columns, sizeof *sums);
-    if (sums == NULL)
+    const uint64_t strips = (columns + STRIP - 1) / STRIP;
+    double(*right)[STRIP] = gm_mem_new(strips * rank, sizeof *right);
+    if (right == NULL)
         return gm_error_no_memory(err);
-    for (uint64_t i = 0; i < rows; i++) {
-        memset(sums, 0, columns * sizeof *sums);
-        for (uint64_t k = 0; k < rank; k++) {
-            const double left = (double)(in_out ? a[k * rows + i] : b[i * rank + k]);
-            for (uint64_t j = 0; j < columns; j++)
-                sums[j] += left * (double)(in_out ? b[j * rank + k] : a[k * columns + j]);
-        }
+    for (uint64_t k = 0; k < rank; k++) {
         for (uint64_t j = 0; j < columns; j++)
-            weight[i * columns + j] =
-                (float)((double)weight[i * columns + j] + (double)scale * sums[j]);
+            right[j / STRIP * rank + k][j % STRIP] = in_out ? b[j * rank + k] : a[k * columns + j];
     }
-    gm_mem_free(sums);
+    for (uint64_t i = 0; i < rows; i++, weight += columns) {
+        for (uint64_t first = 0; first < columns; first += STRIP) {
+            double sums[STRIP] = {};
+            for (uint64_t k = 0; k < rank; k++) {
+                const double left = in_out ? a[k * rows + i] : b[i * rank + k];
+#pragma GCC unroll 16
+                for (uint64_t j = 0; j < STRIP; j++)
+                    sums[j] += left * right[first / STRIP * rank + k][j];
+            }
+            for (uint64_t j = 0; j < gm_u64_min(STRIP, columns - first); j++)
+                weight[first + j] = (float)((double)weight[first + j] + (double)scale * sums[j]);
+        }
+    }
+    gm_mem_free(right);
     return GM_OK;
 }
 

@@ -5,6 +5,11 @@
 #include "base/bytes.h"
 #include "trust/hash.h"
 
+struct crypto_hash_sha256_state;
+
+/* Does what libsodium's crypto_hash_sha256_update does, but with the CPU's instructions if it has
+   them. The libraries that use those are too large for the release, or not under its licence. */
+void gm_sha256_update(struct crypto_hash_sha256_state *state, struct gm_bytes part);
 /* Returns the hash of the concatenated parts. */
 struct gm_hash gm_sha256(const struct gm_bytes *parts, size_t part_count);
 /* Hashes the parts that `next` returns, until one is empty. */

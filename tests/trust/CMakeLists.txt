@@ -3,6 +3,7 @@ foreach(name blake3 cbor chain cose noise record root shares token_folder)
 endforeach()
 gm_test(NAME test_trust_schema SOURCES test_schema.c DEPENDS gm_trust)
 gm_test(NAME test_trust_key SOURCES test_key.c DEPENDS gm_trust PkgConfig::SODIUM)
+gm_test(NAME test_trust_sha256 SOURCES test_sha256.c DEPENDS gm_trust PkgConfig::SODIUM)
 foreach(name token opening)
   gm_test(NAME test_trust_${name} SOURCES test_${name}.c golden_file.c token_samples.c
     DEPENDS gm_trust)
