@@ -106,13 +106,14 @@ Test(matvec, products_of_every_type_of_weights)
     /* These (m, n, k) cover whole and partial tiles, an odd k, several summation segments, and
        several work items and strips. */
     static const uint64_t shapes[][3] = {{1, 1, 1},     {1, 64, 128}, {1, 70, 1057},  {1, 33, 2112},
-                                         {1, 1100, 95}, {2, 32, 64},  {15, 35, 1091}, {64, 33, 67}};
+                                         {1, 1100, 95}, {2, 32, 64},  {15, 35, 1091}, {64, 33, 67},
+                                         {1, 16, 580},  {1, 72, 12}};
     struct devices devices;
     devices_open(&devices);
-    for (uint64_t seed = 0; seed < 120; seed++) {
+    for (uint64_t seed = 0; seed < 150; seed++) {
         struct gm_draw draw = {.seed = seed};
         const enum gm_dtype dtype = types[seed % 5];
-        const uint64_t *shape = shapes[seed / 5 % 8], round = seed / 40;
+        const uint64_t *shape = shapes[seed / 5 % 10], round = seed / 50;
         const uint64_t block = gm_dtype_is_quant(dtype) ? gm_quant_block(dtype) : 1;
         const uint64_t m = shape[0], n = shape[1], k = (shape[2] + block - 1) / block * block;
         const bool by_rows = round < 2 || block > 1, sum = gm_draw_u32(&draw) % 2 != 0;
@@ -126,6 +127,30 @@ Test(matvec, products_of_every_type_of_weights)
         op_results_compare(&devices, GM_OP_MATMUL, (uint64_t[]){0, by_rows, 0}, inputs, count, sum,
                            seed);
     }
+    devices_close(&devices);
+}
+
+/* Each row has one weight that is not zero, so the result shows how that weight was rounded. */
+Test(matvec, every_code_of_q8_rounds_rightly_with_every_significand_of_a_scale)
+{
+    enum { ROWS = 1024 * 256 };
+    const struct gm_tensor_desc x = gm_tensor_desc_make(GM_DTYPE_F32, 2, (uint64_t[]){1, 32});
+    const struct gm_tensor_desc w = gm_tensor_desc_make(GM_DTYPE_Q8, 2, (uint64_t[]){ROWS, 32});
+    struct gm_tensor inputs[2] = {test_tensor_new(&x), test_tensor_new(&w)};
+    struct gm_draw draw = {.seed = 1};
+    struct devices devices;
+    for (uint32_t i = 0; i < 32; i++)
+        ((float *)inputs[0].data)[i] = 1;
+    memset(inputs[1].data, 0, gm_tensor_size_bytes(&w));
+    for (uint32_t row = 0; row < ROWS; row++) {
+        uint8_t *block = (uint8_t *)inputs[1].data + row * (2 + 32);
+        const uint32_t any = gm_draw_u32(&draw);
+        const uint16_t scale = (uint16_t)((any & 0x8000) | (any >> 16) % 31 << 10 | row / 256);
+        memcpy(block, &scale, sizeof scale);
+        block[2 + any % 32] = (uint8_t)row;
+    }
+    devices_open(&devices);
+    op_results_compare(&devices, GM_OP_MATMUL, (uint64_t[]){0, 1, 0}, inputs, 2, false, 1);
     devices_close(&devices);
 }
 

@@ -132,6 +132,15 @@ static GM_INLINE void tile_fill(enum gm_dtype dtype, const uint8_t *from, size_t
 {
     const bool whole = row_count == ROWS && cols == tile_cols(dtype);
     union rows rows;
+    /* An adapter's matrices fill only a part of a tile, but still need no staging. */
+    if (dtype == GM_DTYPE_F32 && !whole && row_count % GM_TURN_ROWS == 0 && cols % 4 == 0) {
+        for (size_t word = 0; word < cols; word += 4) {
+            for (size_t row = 0; row < ROWS; row += GM_TURN_ROWS)
+                gm_words_transpose(from + (row < row_count ? row : 0) * row_bytes + 4 * word,
+                                   row_bytes, &tile->words[word][row]);
+        }
+        return;
+    }
     if (!whole)
         memset(&rows, 0, sizeof rows);
     if (!whole || (dtype != GM_DTYPE_F32 && dtype != GM_DTYPE_BF16)) {
@@ -267,9 +276,74 @@ static GM_INLINE void band_multiply_typed(enum gm_dtype dtype, const struct band
     }
 }
 
+#ifdef __AVX2__
+enum { Q8_PARTS = ROWS / GM_TURN_ROWS, Q8_WORDS = GM_Q8_BLOCK / 4 };
+static_assert(ROWS == GM_Q8_BLOCK, "each column of a block prefetches for one row");
+
+/* Adds the products of one Q8 block in each row of a band to `sums`. */
+static GM_INLINE void q8_blocks_multiply(const uint8_t *from, size_t row_bytes, const float *x,
+                                         struct ahead ahead, struct tile *tile, gm_lanes *sums)
+{
+    uint16_t halves[ROWS];
+    gm_lanes scales[Q8_PARTS];
+#pragma GCC unroll 32
+    for (size_t row = 0; row < ROWS; row++)
+        memcpy(&halves[row], from + row * row_bytes, sizeof *halves);
+    for (size_t row = 0; row < ROWS; row += GM_TURN_ROWS) {
+        for (size_t word = 0; word < Q8_WORDS; word += 4)
+            gm_words_transpose(from + row * row_bytes + sizeof *halves + 4 * word, row_bytes,
+                               &tile->words[word][row]);
+    }
+    for (size_t i = 0; i < Q8_PARTS; i++)
+        scales[i] =
+            _mm256_cvtph_ps(_mm_loadu_si128((const void *)(halves + i * GM_TURN_ROWS))) * 0x1p-8F;
+        /* Unrolled, this loop would keep the codes in registers in place of the sums. */
+#pragma GCC unroll 1
+    for (size_t k = 0; k < GM_Q8_BLOCK; k++) {
+        prefetch_step(GM_DTYPE_Q8, ahead, k);
+        __builtin_prefetch(from + k * row_bytes + 2 * GM_Q8_BLOCK_BYTES);
+#pragma GCC unroll 4
+        for (size_t i = 0; i < Q8_PARTS; i++)
+            sums[i] = gm_lanes_fma(
+                x[k], gm_q8_lanes(&tile->words[k / 4][i * GM_TURN_ROWS], k % 4, scales[i]),
+                sums[i]);
+    }
+}
+
+/* One vector uses each weight once, so the codes are transposed and then decoded in registers.
+   Returns false if a total is not finite, which then may be wrong. */
+static bool q8_band_multiply(const struct band *band, const struct band *next, const float *x,
+                             float *totals)
+{
+    const struct gm_matrix *matrix = &band->matrix;
+    const uint8_t *from = matrix->data + band->first * matrix->row_bytes;
+    gm_lanes all[Q8_PARTS] = {};
+    gm_u32 finite = 1;
+    struct tile tile;
+    for (size_t segment = 0; segment < matrix->cols; segment += GM_DOT_SEGMENT) {
+        const size_t end = gm_size_min(matrix->cols, segment + GM_DOT_SEGMENT);
+        gm_lanes sums[Q8_PARTS] = {};
+        for (size_t k = segment; k < end; k += GM_Q8_BLOCK)
+            q8_blocks_multiply(from + bytes_of(GM_DTYPE_Q8, k), matrix->row_bytes, x + k,
+                               prefetch_target(GM_DTYPE_Q8, band, next, k, &tile), &tile, sums);
+        for (size_t i = 0; i < Q8_PARTS; i++)
+            all[i] += sums[i];
+    }
+    memcpy(totals, all, sizeof all);
+    for (size_t row = 0; row < ROWS; row++)
+        finite &= gm_f32_is_finite(totals[row]);
+    return finite != 0;
+}
+#endif
+
 static void band_multiply(const struct band *band, const struct band *next, const float *x,
                           size_t count, float (*totals)[ROWS])
 {
+#ifdef __AVX2__
+    if (band->matrix.dtype == GM_DTYPE_Q8 && count == 1 &&
+        band->first + ROWS <= band->matrix.rows && q8_band_multiply(band, next, x, totals[0]))
+        return;
+#endif
     if (band->matrix.dtype == GM_DTYPE_BF16)
         band_multiply_typed(GM_DTYPE_BF16, band, next, x, count, totals);
     else if (band->matrix.dtype == GM_DTYPE_F16)

@@ -115,6 +115,21 @@ static GM_INLINE void gm_q8_halves(const uint8_t *block, uint16_t *to)
     }
 }
 
+/* Returns the weights of one byte in each of eight words of Q8 codes, in fewer steps than
+   gm_bf16_products. `scales` is 2^-8 of the blocks' scales, so `large` is 2^16 times the exact
+   weight. It has at most 19 bits, so adding the weight to it rounds the weight to 8 bits, with ties
+   to even. A zero may lose its sign, which no sum shows, and an infinite scale gives NaN. */
+static GM_INLINE gm_lanes gm_q8_lanes(const uint32_t *words, size_t byte, gm_lanes scales)
+{
+    /* The shuffle moves that byte to the top of its word, and clears the rest. */
+    const gm_words pick =
+        ((gm_words){0, 4, 8, 12, 0, 4, 8, 12} << 24 | 0x808080) + ((uint32_t)byte << 24);
+    const __m256i codes =
+        _mm256_shuffle_epi8(_mm256_load_si256((const void *)words), (__m256i)pick);
+    const gm_lanes large = _mm256_cvtepi32_ps(codes) * scales;
+    return gm_lanes_fma(0x1p-16F, large, large) - large;
+}
+
 #else
 #ifdef __aarch64__
 #include <arm_neon.h>
