@@ -78,16 +78,22 @@ interrupt
 has_only_confirmed
 [ "$newest" -gt 0 ] || fail "two hosts that were stopped have delivered nothing"
 
-# The twin vanishes in mid-segment, so what the other host uploads is not confirmed.
-stopped --ssh one --ssh two
+# The twin vanishes in mid-segment, so what the other host uploads is not confirmed. The hosts may just
+# have swapped their roles, so that the leader vanishes and nothing is withheld. Then it is tried again.
 leads() { grep -q 'worker: ran ' "$1"/.cache/gradmill/ssh/*/log; }
-until_true eval 'leads one || leads two'
-lost=two kept=one
-leads one || lost=one kept=two
-host_halt $lost
-until_true is_saying "$kept: no other host answers.*--vouch"
-interrupt
-withheld=$(step_count withheld_steps)
+for attempt in 1 2 3 4; do
+    [ "$attempt" = 1 ] || host_boot "$lost"
+    stopped --ssh one --ssh two
+    until_true eval 'leads one || leads two'
+    lost=two kept=one
+    leads one || lost=one kept=two
+    host_halt $lost
+    until_true is_saying "$kept: no other host answers.*--vouch"
+    interrupt
+    withheld=$(step_count withheld_steps)
+    [ "${withheld:-0}" -eq 0 ] || break
+    has_only_confirmed
+done
 [ "$withheld" -gt 0 ] || fail "no step is withheld"
 says "lack the last $withheld steps, which no second host has confirmed"
 has_only_confirmed

@@ -104,9 +104,9 @@ def broker(tmp_path_factory):
             if number == 4:  # The broker runs on day 4 only to close the third day.
                 break
             worker = "worker --threads 1 --priority normal --key {0}.key --dir {0}"
-            with day.started(worker.format("house")), day.started(worker.format("worker")):
-                # Run jobs until the worker has free credits. It may lose the race for tasks, and
-                # the pay for its last 20 stays in escrow.
+            with day.started(worker.format("house")):
+                # Run jobs until the worker has free credits. The pay for its last 20 tasks stays in
+                # escrow. It may lose every race for them, so it connects anew for each job.
                 while (
                     float(
                         json.loads(day.run("account --json --key worker.key").splitlines()[0])[
@@ -115,9 +115,10 @@ def broker(tmp_path_factory):
                     )
                     < 2
                 ):
-                    day.run(
-                        f"submit job.json --workers any --set train.seed={next(seeds)} --budget 1000 --wait --key buyer.key"
-                    )
+                    with day.started(worker.format("worker")):
+                        day.run(
+                            f"submit job.json --workers any --set train.seed={next(seeds)} --budget 1000 --wait --key buyer.key"
+                        )
             day.run(f"payout {wallet} --chain solana --key worker.key")
             assert "never both" in day.run("settle --out settlement --key broker.key")
     return types.SimpleNamespace(home=home, wallet=wallet, log=home / "state/log/public")
