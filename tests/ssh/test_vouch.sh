@@ -97,14 +97,14 @@ done
 [ "$withheld" -gt 0 ] || fail "no step is withheld"
 says "lack the last $withheld steps, which no second host has confirmed"
 has_only_confirmed
-ends 2 'add --vouch.*the job is kept' train long.json --ssh $kept --out long
+ends 2 'add --vouch.*the job is kept' train long.json --ssh "$kept" --out long
 [ "$(step_count withheld_steps)" = "$withheld" ] || fail "a refusal has changed the run"
 
-stopped --ssh $kept --resume --vouch
+stopped --ssh "$kept" --resume --vouch
 interrupt
-host_boot $lost
-ends 2 'add --vouch' train long.json --ssh $lost --out long
-stopped --ssh $kept
+host_boot "$lost"
+ends 2 'add --vouch' train long.json --ssh "$lost" --out long
+stopped --ssh "$kept"
 interrupt
 says "$kept: you have vouched for it before"
 step=$(step_count step)
