@@ -66,7 +66,6 @@ static bool state_is(gradmill_worker *worker, const char *state)
 static void first_task_check(struct guest *guest)
 {
     CHECK(sched_getscheduler(0) != SCHED_IDLE);
-    CHECK(entries_count("/proc/self/task", SCHED_IDLE) > 0);
     gradmill_worker_pause(guest->worker);
     CHECK(state_is(guest->worker, "suspended"));
     gradmill_worker_resume(guest->worker);
@@ -85,8 +84,11 @@ static void on_worker_event(void *user, const gradmill_record *event)
     if (strcmp(kind, "task") != 0)
         return;
     CHECK(gradmill_record_number(event, "accepted") == ++guest->tasks);
-    /* An event about a task from an earlier run reports no operations, and does not count here. */
-    if (gradmill_record_number(event, "operations") > 0 && guest->own_tasks++ == 0)
+    /* An event about a task from an earlier run reports no operations, and does not count here.
+       An event may also come while no thread computes. If none ever does so at idle priority, the
+       worker is never stopped, and test_worker.sh times out. */
+    if (gradmill_record_number(event, "operations") > 0 &&
+        entries_count("/proc/self/task", SCHED_IDLE) > 0 && guest->own_tasks++ == 0)
         first_task_check(guest);
 }
 
