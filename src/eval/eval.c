@@ -371,6 +371,7 @@ static void run_fini(struct run *run)
     gm_scratch_remove(run->eval.spool);
     gm_result_job_fini(&run->eval.made);
     gm_buf_fini(&run->eval.marks);
+    gm_mem_free(run->eval.wording);
     json_decref(run->eval.reward_weights);
     json_decref(run->eval.columns);
     json_decref(run->eval.variables);

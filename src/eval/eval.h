@@ -49,7 +49,8 @@ struct gm_eval {
     json_t *reward_weights; /* A list with one weight for each reward function, or NULL. */
     struct gm_eval_counts counts;
     bool hidden; /* The answers are placeholders, as in a test split whose labels are secret. */
-    struct gm_buf marks; /* An array with a struct gm_eval_mark for each example. */
+    struct gm_buf marks;        /* An array with a struct gm_eval_mark for each example. */
+    struct gm_wording *wording; /* NULL until an example of a model with a tokenizer is read. */
     uint64_t tokens_max;
     bool matches;
     struct gm_matching matching;

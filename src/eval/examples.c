@@ -19,7 +19,7 @@ struct reading {
     struct gm_record_reader *samples, *prompts; /* Either may be NULL. */
     struct gm_sample_tokens window;
     struct gm_subset_draw draw;
-    uint64_t taken, truncated, left_out;
+    uint64_t taken, truncated, left_out, passed_over;
     bool label_classes;
     /* The error for the first record with "label": 0, which is raised unless the labels turn out to
        be classes. */
@@ -285,6 +285,10 @@ static enum gm_status record_emit(struct reading *r, struct gm_example *example,
                                   struct gm_error *err)
 {
     bool truncated = false;
+    if (r->source->wording != NULL && !gm_wording_may_hold(r->source->wording, example->record)) {
+        r->passed_over++;
+        return GM_OK;
+    }
     const enum gm_status status = record_encode(r, example, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "%s:%" PRIu64, example->path, example->line);
@@ -419,7 +423,8 @@ static enum gm_status files_read(struct reading *r, struct gm_error *err)
     for (size_t i = 0; i < files.count && status == GM_OK; i++)
         status = file_read(r, files.paths[i], err);
     gm_files_fini(&files);
-    if (status == GM_OK && r->label_zero.status != GM_OK && !r->label_classes)
+    if (status == GM_OK && r->label_zero.status != GM_OK && !r->label_classes &&
+        r->passed_over == 0)
         return gm_error_set(err, r->label_zero.status, "%s", r->label_zero.text);
     return status;
 }
@@ -453,9 +458,9 @@ enum gm_status gm_examples_read(const struct gm_example_source *source, gm_examp
     struct reading r = {.source = source, .take = take, .ctx = ctx};
     gm_sample_tokens_init(&r.window);
     enum gm_status status = gm_examples_are_ids(source) ? ids_read(&r, err) : files_read(&r, err);
-    if (status == GM_OK && r.taken + r.left_out == 0)
+    if (status == GM_OK && r.taken + r.left_out + r.passed_over == 0)
         status = gm_error_set(err, GM_INVALID, "%s: has no data", source->pattern);
-    if (status == GM_OK && r.taken == 0)
+    if (status == GM_OK && r.taken + r.passed_over == 0)
         status = gm_error_set(err, GM_INVALID, "%s: has nothing to evaluate within %u tokens",
                               source->pattern, source->seq);
     if (status == GM_OK)

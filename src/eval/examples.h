@@ -10,6 +10,7 @@
 
 #include "base/warnings.h"
 #include "data/record_survey.h"
+#include "eval/wording.h"
 #include "text/token_io.h"
 #include "text/tool_chat.h"
 
@@ -49,6 +50,8 @@ struct gm_example_source {
     bool rewarded;         /* Read the columns in the form that reward functions receive. */
     uint32_t seq;          /* A longer sample is truncated to this many tokens. */
     uint32_t document_seq; /* The length in tokens of a window of plain text. */
+    /* Unless this is NULL, records that it cannot hold are left out unread. */
+    const struct gm_wording *wording;
     const atomic_bool *stop;
 };
 

@@ -15,8 +15,8 @@
 #include "train/local/exported_run.h"
 #include "train/result/provenance_inputs.h"
 #include "train/result/result_job.h"
-#include "train/run/dry_run.h"
 #include "train/run/job_options.h"
+#include "train/run/outline.h"
 #include "train/run/value.h"
 
 enum { CAVEAT_CHARS = 640 };
@@ -399,7 +399,7 @@ static enum gm_status job_evaluate(struct arrays *a, const char *path, struct gm
     source.text = text;
     source.rules.allows_all = gm_job_recorded_rules(a->made.job, "").allows_all;
     const enum gm_status status =
-        gm_job_outline_visit(a->call, &source, composed_job_evaluate, a, err);
+        gm_job_outline_visit(a->call, &source, NULL, composed_job_evaluate, a, err);
     gm_mem_free(text);
     return status;
 }

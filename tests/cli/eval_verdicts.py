@@ -191,6 +191,23 @@ def records_that_were_trained_on_are_counted():
     assert evaluate("first", "test.jsonl")["trained_on"] == 0
 
 
+def long_questions_are_found_among_others_in_every_form():
+    def question(n):
+        return f"Is it TRUE, that {n} éclairs weigh {n * 7919} grams?  Say why {n * 104729} do not."
+
+    def chat(n):
+        turns = [("system", "Be brief."), ("user", question(n)), ("assistant", "Aye.")]
+        return {"messages": [tiny.said(*turn) for turn in turns]}
+
+    forms = {"chats": chat, "prompts": lambda n: {"prompt": question(n), "completion": " Aye."}}
+    for name, form in forms.items():
+        settings = {"steps": 1, "batch": 2, "seq": 256}
+        tiny.job([form(n) for n in range(50)], f"{name}.jsonl", version=3, train=settings)
+        run("train", "job.json", "--out", name)
+        held = write("long.jsonl", [form(n) for n in range(47, 55)])
+        assert evaluate(name, held)["trained_on"] == 3
+
+
 def hidden_labels_get_no_verdict():
     def rows(split, count):
         known = [{"label": n % 2, "label_text": "ab"[n % 2]} for n in range(count)]
@@ -260,6 +277,7 @@ built_prompts_and_a_sample_are_those_of_training()
 a_verdict_says_whether_its_base_is_quantized()
 repeated_records_count_once()
 records_that_were_trained_on_are_counted()
+long_questions_are_found_among_others_in_every_form()
 hidden_labels_get_no_verdict()
 a_classifier_gets_its_f1_and_looser_matches()
 a_shared_prefix_is_computed_once()

@@ -1,0 +1,75 @@
+#include "eval/wording.h"
+
+#include <string.h>
+
+/* A phrase is a run of this many ASCII letters and digits, whatever stands between them. Templates
+   and tokenizers change white space, punctuation, case and accents, and so leave most phrases
+   alone. */
+enum { PHRASE_CHARS = 16 };
+
+struct phrases {
+    struct gm_bytes rest;
+    uint64_t halves[2];
+    size_t char_count;
+};
+
+/* Moves on to the next phrase, and gets its bit of the filter. Returns false at the end. */
+static bool phrase_next(struct phrases *p, size_t *bit)
+{
+    while (p->rest.size_bytes > 0) {
+        const uint8_t c = *p->rest.data++, lower = c | 0x20;
+        p->rest.size_bytes--;
+        if ((lower < 'a' || lower > 'z') && (c < '0' || c > '9'))
+            continue;
+        p->halves[1] = p->halves[1] << 8 | p->halves[0] >> 56;
+        p->halves[0] = p->halves[0] << 8 | lower;
+        *bit = (p->halves[0] * 0x9e3779b97f4a7c15 + p->halves[1] * 0xc2b2ae3d27d4eb4f) >>
+               (64 - GM_WORDING_BITS_LOG2);
+        if (++p->char_count >= PHRASE_CHARS)
+            return true;
+    }
+    return false;
+}
+
+void gm_wording_add(struct gm_wording *wording, struct gm_bytes text)
+{
+    struct phrases phrases = {.rest = text};
+    for (size_t bit; phrase_next(&phrases, &bit);)
+        wording->bits[bit / 8] |= (uint8_t)(1 << bit % 8);
+}
+
+/* One known phrase is enough, so a template may drop any part of a text but the whole. */
+static bool may_hold_text(const struct gm_wording *wording, const json_t *text)
+{
+    struct phrases phrases = {
+        .rest = {(const uint8_t *)json_string_value(text), json_string_length(text)}};
+    for (size_t bit; phrase_next(&phrases, &bit);) {
+        if ((wording->bits[bit / 8] >> bit % 8 & 1) != 0)
+            return true;
+    }
+    return phrases.char_count < 2 * PHRASE_CHARS;
+}
+
+/* Of a conversation, only the first question is sure to be in a sample and in its prompt alike. */
+static const json_t *question_of(const json_t *prompt)
+{
+    for (size_t i = 0; i < json_array_size(prompt); i++) {
+        const json_t *message = json_array_get(prompt, i);
+        const char *role = json_string_value(json_object_get(message, "role"));
+        if (role == nullptr || strcmp(role, "system") != 0)
+            return role != nullptr && strcmp(role, "user") == 0
+                       ? json_object_get(message, "content")
+                       : nullptr;
+    }
+    return prompt;
+}
+
+bool gm_wording_may_hold(const struct gm_wording *wording, const json_t *record)
+{
+    const json_t *messages = json_object_get(record, "messages");
+    const json_t *prompt = json_object_get(record, "prompt");
+    if ((messages != nullptr) == (prompt != nullptr) ||
+        json_object_get(record, "input_ids") != nullptr)
+        return true;
+    return may_hold_text(wording, question_of(messages != nullptr ? messages : prompt));
+}

@@ -1,0 +1,22 @@
+/* A Bloom filter of the wording of an evaluation's examples. Tokenizing takes most of the search
+   for them in the training data, and a record whose question is worded like none of them need not
+   be tokenized. */
+#ifndef GM_EVAL_WORDING_H
+#define GM_EVAL_WORDING_H
+
+#include <jansson.h>
+
+#include "base/bytes.h"
+
+enum { GM_WORDING_BITS_LOG2 = 24 };
+
+/* It begins as zeros. */
+struct gm_wording {
+    uint8_t bits[1 << (GM_WORDING_BITS_LOG2 - 3)];
+};
+
+void gm_wording_add(struct gm_wording *wording, struct gm_bytes text);
+/* Returns false only if the record's prompt or user's messages are in none of the texts. */
+bool gm_wording_may_hold(const struct gm_wording *wording, const json_t *record);
+
+#endif
