@@ -128,6 +128,11 @@ bool gm_executor_shed(struct gm_executor *executor);
 enum gm_status gm_executor_get(struct gm_executor *executor, const struct gm_hash *root,
                                const struct gm_tensor_desc *desc, void *out,
                                struct gm_error *err) GM_MUST_USE;
+/* The same for a range of the elements' bytes. */
+enum gm_status gm_executor_get_range(struct gm_executor *executor, const struct gm_hash *root,
+                                     const struct gm_tensor_desc *desc, uint64_t offset_bytes,
+                                     void *out, uint64_t size_bytes,
+                                     struct gm_error *err) GM_MUST_USE;
 
 /* Bytes of the tensor's blob, in tile order, read from its start to its end; GM_NOT_FOUND when it
    is not kept. */

@@ -131,13 +131,20 @@ enum gm_status gm_executor_put(struct gm_executor *executor, const struct gm_ten
     return GM_OK;
 }
 
-enum gm_status gm_executor_get(struct gm_executor *executor, const struct gm_hash *root,
-                               const struct gm_tensor_desc *desc, void *out, struct gm_error *err)
+enum gm_status gm_executor_get_range(struct gm_executor *executor, const struct gm_hash *root,
+                                     const struct gm_tensor_desc *desc, uint64_t offset_bytes,
+                                     void *out, uint64_t size_bytes, struct gm_error *err)
 {
     struct gm_cached_tensor *entry = gm_tensor_cache_find(&executor->tensors, root, desc);
     if (entry == NULL)
         return gm_error_set(err, GM_NOT_FOUND, "the tensor is not kept on the device");
-    return executor->device->ops->read(entry->buffer, 0, out, gm_tensor_size_bytes(desc), err);
+    return executor->device->ops->read(entry->buffer, offset_bytes, out, size_bytes, err);
+}
+
+enum gm_status gm_executor_get(struct gm_executor *executor, const struct gm_hash *root,
+                               const struct gm_tensor_desc *desc, void *out, struct gm_error *err)
+{
+    return gm_executor_get_range(executor, root, desc, 0, out, gm_tensor_size_bytes(desc), err);
 }
 
 void gm_executor_copy_drop(struct gm_executor *executor)

@@ -286,23 +286,33 @@ enum gm_status gm_local_step_of(struct gm_local *local, const struct gm_recipe *
 
 /* ---- results ---- */
 
+/* Weights pass through one buffer that stays in the cache, since fresh pages for each tensor would
+   take longer than writing it. */
+enum { WRITE_BYTES = 1 << 20 };
+
+static enum gm_status param_write(struct gm_local *local, uint32_t index, void *room,
+                                  struct gm_safetensors_writer *writer, struct gm_error *err)
+{
+    const struct gm_tensor_desc *desc = gm_local_state_desc(local, index);
+    const uint64_t size_bytes = gm_tensor_size_bytes(desc);
+    for (uint64_t at = 0; at < size_bytes; at += WRITE_BYTES) {
+        const uint64_t part_bytes = gm_u64_min(size_bytes - at, WRITE_BYTES);
+        GM_TRY(gm_executor_get_range(local->executor, &local->state[index], desc, at, room,
+                                     part_bytes, err));
+        GM_TRY(gm_safetensors_writer_write(writer, room, part_bytes, err));
+    }
+    return GM_OK;
+}
+
 static enum gm_status params_write(struct gm_local *local, struct gm_safetensors_writer *writer,
                                    struct gm_error *err)
 {
-    for (uint32_t i = 0; i < local->composed->recipe.param_count; i++) {
-        const struct gm_tensor_desc *desc = gm_local_state_desc(local, i);
-        uint64_t size_bytes = gm_tensor_size_bytes(desc);
-        void *data = gm_mem_new(size_bytes, 1);
-        if (data == NULL)
-            return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-        enum gm_status status = gm_executor_get(local->executor, &local->state[i], desc, data, err);
-        if (status == GM_OK)
-            status = gm_safetensors_writer_write(writer, data, size_bytes, err);
-        gm_mem_free(data);
-        if (status != GM_OK)
-            return status;
-    }
-    return GM_OK;
+    void *room = gm_mem_new(WRITE_BYTES, 1);
+    enum gm_status status = room != NULL ? GM_OK : gm_error_no_memory(err);
+    for (uint32_t i = 0; i < local->composed->recipe.param_count && status == GM_OK; i++)
+        status = param_write(local, i, room, writer, err);
+    gm_mem_free(room);
+    return status;
 }
 
 enum gm_status gm_local_write_model(struct gm_local *local, const char *path, struct gm_hash *name,
