@@ -1,5 +1,5 @@
-/* Matmul kernels for the int8/1 profile (num/int8.h), which quantizes both operands to 8 bits and
-   multiplies the integers. */
+/* Matmul kernels for the int8 profiles (num/int8.h), which quantize both operands to 8 bits and
+   multiply the integers. */
 #ifndef GM_KERNELS_INT8_CL
 #define GM_KERNELS_INT8_CL
 
@@ -17,7 +17,7 @@
    on. The quantized operand b holds only those columns. */
 #define GM_INT8_MATMUL_PARAMS                                                                      \
     GM_GLOBAL const gm_u32 *a, GM_GLOBAL const gm_u32 *b, GM_GLOBAL const float *bias,             \
-        GM_GLOBAL float *y, gm_u32 m, gm_u32 n, gm_u32 words, gm_u32 has_bias, gm_u32 columns,     \
+        GM_GLOBAL float *y, gm_u32 m, gm_u32 n, gm_u32 words, gm_u32 flags, gm_u32 columns,        \
         gm_u32 first
 
 GM_FN float gm_matrix_element_as_f32(GM_GLOBAL const unsigned short *x, gm_u64 i, gm_u32 format)
@@ -52,14 +52,14 @@ GM_KERNEL void gm_k_int8_matmul(gm_u64 count, GM_INT8_MATMUL_PARAMS GM_ITEM_PARA
     gm_dot_begin(&dot);
     for (gm_u64 block = 0; block < blocks; block++) {
         const gm_u64 at = block * GM_INT8_WORDS;
-        gm_dot_reach(&dot, block);
+        gm_dot_reach(&dot, block * (GM_DOT_SEGMENT / gm_int8_segment_blocks(flags)));
         dot.chain =
             gm_int8_term(dot.chain, (float)gm_int8_sum(a + i * words + at, b + j * words + at),
                          gm_bits_f32(a[gm_int8_scales_at(m, blocks, block) + i]),
                          gm_bits_f32(b[gm_int8_scales_at(columns, blocks, block) + j]));
     }
     const float total = gm_dot_end(&dot);
-    y[i * n + first + j] = gm_f32_canonical(has_bias ? total + bias[first + j] : total);
+    y[i * n + first + j] = gm_f32_canonical(flags & GM_INT8_BIAS ? total + bias[first + j] : total);
 }
 
 #endif

@@ -68,9 +68,27 @@ static enum gm_status shaped_program_make(const struct gm_model *model, const ch
     return gm_train_packed_program(model, NULL, GM_LOSS_WITH_GRADIENTS, &shape, out, NULL);
 }
 
-/* Builds the program that `kind` names. `sizes` is the number of tokens for "gradient", the number
-   of summed gradients for "update" and "reduction", CONTEXT[,ANSWERS] for "decoding" (64 answers by
-   default), and a shape otherwise. */
+/* Builds the gradient program for all weights of GPT-2 small. */
+static enum gm_status gpt2_program_make(uint32_t tokens, struct gm_program **out)
+{
+    static const char config[] =
+        "{\"model_type\":\"gpt2\",\"vocab_size\":50257,\"n_positions\":1024,"
+        "\"n_embd\":768,\"n_head\":12,\"n_layer\":12}";
+    struct gm_json *doc;
+    struct gm_model *model = nullptr;
+    GM_TRY(gm_json_parse("GPT-2", (struct gm_bytes){(const uint8_t *)config, sizeof config - 1},
+                         &doc, nullptr));
+    enum gm_status status = gm_model_new(doc, true, &model, nullptr);
+    if (status == GM_OK)
+        status = gm_train_grad_program(model, tokens / 1024, 1024, out, nullptr);
+    gm_model_free(model);
+    gm_json_free(doc);
+    return status;
+}
+
+/* Builds the program that `kind` names. `sizes` is the number of tokens for "gradient" and "gpt2",
+   the number of summed gradients for "update" and "reduction", CONTEXT[,ANSWERS] for "decoding" (64
+   answers by default), and a shape otherwise. */
 static enum gm_status program_make(const char *kind, const char *sizes, enum gm_profile profile,
                                    struct gm_program **out)
 {
@@ -90,6 +108,8 @@ static enum gm_status program_make(const char *kind, const char *sizes, enum gm_
                                              .samples = true,
                                              .temperature = 1};
     struct gm_model *model;
+    if (strcmp(kind, "gpt2") == 0)
+        return gpt2_program_make(size, out);
     GM_TRY(gm_shape_model_new(&gm_shapes[GM_SHAPE_8B], GM_DTYPE_NF4, &model, NULL));
     enum gm_status status = GM_USAGE;
     if (strcmp(kind, "gradient") == 0)
@@ -114,7 +134,7 @@ int main(int argc, char **argv)
     if (argc != 6 || !gm_profile_find(argv[1], &profile) ||
         program_make(argv[4], argv[5], profile, &program) != GM_OK) {
         (void)fputs("usage: bench_launches PROFILE untraced|traced|audited GB[,HOST_GB] "
-                    "gradient|packed|grpo|check|reduction|update|decoding SIZE\n",
+                    "gradient|gpt2|packed|grpo|check|reduction|update|decoding SIZE\n",
                     stderr);
         return 2;
     }

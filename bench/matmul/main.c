@@ -131,7 +131,7 @@ static bool buffers_init(struct buffers *out, const struct options *options,
         workspace_bytes = max_size(
             workspace_bytes,
             options->int8 ? gm_int8_workspace_bytes(gm_int8_kernels_get(options->level),
-                                                    options->threads, &gemm)
+                                                    options->threads, &gemm, false)
                           : gm_gemm_workspace_bytes(level, options->threads, s->m, s->n, s->k));
     }
     out->a = gm_mem_new_aligned(4096, a * sizeof(float));

@@ -33,7 +33,7 @@ static void run_ours(const struct contest *contest, const struct product *p)
 {
     const struct gm_gemm gemm = product_gemm(p);
     if (contest->int8 != NULL)
-        gm_int8_run(contest->int8, contest->level, contest->pool, contest->workspace, &gemm);
+        gm_int8_run(contest->int8, contest->level, contest->pool, contest->workspace, &gemm, false);
     else
         gm_gemm_run(contest->level, contest->pool, contest->workspace, &gemm);
 }

@@ -125,14 +125,14 @@ GM_FN void gm_i8_tile_compute(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps,
                               const gm_u32 dots)
 {
     const struct gm_tile_place place = gm_tile_place(group, m, columns, GM_I8_SIDE, GM_I8_SIDE);
-    const struct gm_tile_out out = {y, bias, m, n, n % 4 == 0, has_bias};
+    const struct gm_tile_out out = {y, bias, m, n, n % 4 == 0, flags & GM_INT8_BIAS};
     const gm_u32 item = GM_LOCAL_ID, taken = dots ? 16 : 4;
     const gm_u32 row = item / 64 * 32 + gm_tile_lane_row(item % 32) * 4;
     const gm_u32 col = item / 32 % 2 * 32 + gm_tile_lane_col(item % 32) * 4;
     const struct gm_i8_line line =
         item < GM_I8_SIDE ? gm_i8_line_locate(a, m, words, place.row + item)
                           : gm_i8_line_locate(b, columns, words, place.col + item - GM_I8_SIDE);
-    const gm_u32 segment = GM_DOT_SEGMENT * GM_INT8_WORDS;
+    const gm_u32 segment = gm_int8_segment_blocks(flags) * GM_INT8_WORDS;
     float chain[8][4] = {{0.0f}};
     gm_u32 sums[8][4] = {{0}}, next[GM_I8_ROWS], done = 0;
     gm_i8_fetch(next, &line, 0, dots);
@@ -146,7 +146,7 @@ GM_FN void gm_i8_tile_compute(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps,
             gm_i8_products_accumulate(sums, step, row, col, dots);
             if (done % GM_INT8_WORDS == 0)
                 gm_i8_scaled_sums_add(chain, sums, step, row, col, dots);
-        } while (done < words && done % segment != 0);
+        } while (done < words && (done & (segment - 1)) != 0);
         gm_i8_accumulators_flush(chain, steps, &out, place.row + row, first + place.col + col,
                                  done <= segment, done == words);
     }
@@ -156,7 +156,7 @@ GM_FN void gm_i8_tile_compute(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps,
    tile. */
 #define GM_I8_MATMUL(dots)                                                                         \
     GM_LOCAL GM_ALIGNED16 gm_u32 steps[GM_I8_LOCAL];                                               \
-    gm_i8_tile_compute(a, b, bias, y, m, n, words, has_bias, columns, first, steps,                \
+    gm_i8_tile_compute(a, b, bias, y, m, n, words, flags, columns, first, steps,                   \
                        (gm_u32)GM_GROUP(0), (dots))
 
 #endif

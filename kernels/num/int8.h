@@ -1,4 +1,4 @@
-/* The matmul arithmetic of the int8/1 profile (docs/internals/numerics.md). Each row of a and each
+/* The matmul arithmetic of the int8 profiles (docs/internals/numerics.md). Each row of a and each
    column of b, both called "lines", is cut into blocks of 128 values, padded with +0. A block gets
    fixed sign flips and a Hadamard transform, which spreads an outlier over all its values. It is
    then quantized to "codes" from -127 to 127 with one scale.
@@ -13,6 +13,17 @@
 
 #define GM_INT8_BLOCK 128u
 #define GM_INT8_WORDS 32u /* the words in a quantized block; earlier values are in lower bits */
+
+/* The bits of a matmul kernel's `flags`. A weight's gradient has short segments, so that a device
+   may compute them side by side. */
+#define GM_INT8_BIAS           1u
+#define GM_INT8_SHORT_SEGMENTS 16u
+
+/* Returns the number of blocks in a segment of the dot rule. */
+GM_FN gm_u32 gm_int8_segment_blocks(gm_u32 flags)
+{
+    return flags & GM_INT8_SHORT_SEGMENTS ? GM_DOT_SEGMENT / GM_INT8_BLOCK : GM_DOT_SEGMENT;
+}
 
 /* Adding 1.5 * 2^23 rounds a number below 2^22 to an integer, and leaves that in the low bits. */
 #define GM_INT8_ROUNDER      0x1.8p+23f

@@ -63,9 +63,10 @@ GM_GROUP_KERNEL(1) void gm_k_vector_int8_matmul(GM_INT8_MATMUL_PARAMS GM_GROUP_P
     const gm_u32 down = (m + GM_VI8_SIDE - 1) / GM_VI8_SIDE, blocks = words / GM_INT8_WORDS;
     const gm_u32 row = (gm_u32)GM_GROUP(0) % down * GM_VI8_SIDE;
     const gm_u32 col = (gm_u32)GM_GROUP(0) / down * GM_VI8_SIDE;
+    const gm_u32 segment = gm_int8_segment_blocks(flags);
     struct gm_vi8_lines left, right;
-    for (gm_u32 begin = 0; begin < blocks; begin += GM_DOT_SEGMENT) {
-        const gm_u32 end = min(begin + GM_DOT_SEGMENT, blocks);
+    for (gm_u32 begin = 0; begin < blocks; begin += segment) {
+        const gm_u32 end = min(begin + segment, blocks);
         float4 chain[GM_VI8_SIDE][GM_VI8_SIDE / 4] = {{0.0f}};
         for (gm_u32 block = begin; block < end; block++) {
             gm_vi8_read(&left, a, m, words, row, block);
@@ -77,8 +78,8 @@ GM_GROUP_KERNEL(1) void gm_k_vector_int8_matmul(GM_INT8_MATMUL_PARAMS GM_GROUP_P
             GM_GLOBAL float *to = y + (gm_u64)(row + i) * n + first + col;
             for (gm_u32 j = 0; j < min(columns - col, GM_VI8_SIDE); j++) {
                 const float total = (begin == 0 ? 0.0f : to[j]) + ((const float *)chain[i])[j];
-                to[j] = gm_f32_canonical(has_bias && end == blocks ? total + bias[first + col + j]
-                                                                   : total);
+                to[j] = gm_f32_canonical(
+                    flags & GM_INT8_BIAS && end == blocks ? total + bias[first + col + j] : total);
             }
         }
     }

@@ -21,7 +21,7 @@ from ._progress import Progress
 # Maps each object of the job file to the keywords that set its fields of the same name. An object
 # is listed before its own fields, so that it is set first.
 _KEYWORDS = {
-    "": "version allow name adapter objective chat_template precision profile verify",
+    "": "version allow name adapter objective chat_template precision profile f32_forward verify",
     "model.": "base quantize",
     "data.": "validation columns packing join chat system chat_template_kwargs sample sample_seed",
     "train.": "steps epochs batch seq shards seed clip_norm dropout eval_every eval_batches "

@@ -21,7 +21,7 @@ static enum gm_status train_run(struct gm_call *call, void *ctx, struct gm_error
     if (gm_args_has(&call->args, "--sweep"))
         return gm_sweep_run_locally(call, job_path, err);
     const struct gm_job_source job = gm_args_job(&call->args, job_path);
-    return gm_args_has(&call->args, "--dry-run") ? gm_dry_run(call, &job, err)
+    return gm_args_has(&call->args, "--dry-run") ? gm_dry_run(call, &job, NULL, err)
                                                  : gm_train_locally(call, &job, err);
 }
 

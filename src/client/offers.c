@@ -64,7 +64,7 @@ static void trusted_tensor_cores_count(struct gm_market *market, struct gm_marke
 /* Devices without tensor cores get a warning only if no device supports the job's profile
    natively. */
 struct gm_market_natives gm_offer_tensor_cores_check(struct gm_market *market,
-                                                     const struct gm_recipe *recipe, bool adapter)
+                                                     const struct gm_recipe *recipe)
 {
     if (!gm_profile_is_tensor(recipe->profile))
         return (struct gm_market_natives){0};
@@ -77,7 +77,8 @@ struct gm_market_natives gm_offer_tensor_cores_check(struct gm_market *market,
         (void)snprintf(devices, sizeof devices, "warning: %u device%s at the broker", count,
                        gm_text_s(count));
         if (count > 0 && (gm_profile_is_tensor(p) || natives.of[recipe->profile] == 0))
-            gm_composed_emulation_warn(recipe, adapter, p, devices, market->tell, market->tell_ctx);
+            gm_composed_emulation_warn(recipe, recipe->fed, p, devices, market->tell,
+                                       market->tell_ctx);
     }
     return listed;
 }

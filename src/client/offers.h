@@ -13,7 +13,7 @@ enum gm_status gm_offer_next(struct gm_market *market, struct gm_msg_offer_ask *
    would have to emulate the recipe's arithmetic profile, trusted workers included. The counts are 0
    if the broker lists no devices or does not answer. */
 struct gm_market_natives gm_offer_tensor_cores_check(struct gm_market *market,
-                                                     const struct gm_recipe *recipe, bool adapter);
+                                                     const struct gm_recipe *recipe);
 
 /* Warns if the broker lists devices and none has the memory for the job's gradient tasks. */
 void gm_offer_memory_warn(struct gm_market *market, const struct gm_composed *composed);

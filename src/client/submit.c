@@ -172,12 +172,6 @@ static enum gm_status refusal_explain(struct gm_market *market,
     return gm_error_set(err, status, "%s; to get credits: %s", why.text, quoted->terms.help);
 }
 
-/* `model` is NULL for a job that was saved from another broker. */
-static bool has_adapter(const struct gm_composed *composed)
-{
-    return composed->model != NULL && composed->model->base != NULL;
-}
-
 /* Fails if the job is gone. A broker remembers a request id even after its job has been removed. */
 static enum gm_status job_exists_check(struct gm_market *market,
                                        const uint8_t id[static GM_ID_BYTES], struct gm_error *err)
@@ -360,9 +354,9 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     if (budget->only_repeats && !order.repeated)
         return gm_error_set(err, GM_EXISTS, "no job was submitted under this id");
     GM_TRY(readers_settle(market, &quoted.terms, &composed->recipe, &order, budget, err));
-    *sent = (struct gm_market_sent){
-        .profile = composed->recipe.profile,
-        .natives = gm_offer_tensor_cores_check(market, &composed->recipe, has_adapter(composed))};
+    *sent =
+        (struct gm_market_sent){.profile = composed->recipe.profile,
+                                .natives = gm_offer_tensor_cores_check(market, &composed->recipe)};
     gm_offer_memory_warn(market, composed);
     const struct gm_market_base none = {.derived = false};
     const enum gm_status status =
@@ -383,7 +377,7 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
     GM_TRY(terms_get_and_route(market, budget, out, err));
     GM_TRY(second_key_check(composed, budget, err));
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
-    (void)gm_offer_tensor_cores_check(market, &composed->recipe, has_adapter(composed));
+    (void)gm_offer_tensor_cores_check(market, &composed->recipe);
     GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));
     out->needs_workers = gm_consent_is_missing(market, &out->terms, &composed->recipe, budget);
     return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);

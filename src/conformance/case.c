@@ -21,7 +21,7 @@ static bool is_matmul(enum gm_op op)
 
 bool gm_case_is_of(const struct gm_case_op *op, enum gm_profile profile)
 {
-    if (profile == GM_PROFILE_INT8)
+    if (gm_profile_is_int8(profile))
         return is_matmul(op->op);
     return profile < GM_PROFILE_COUNT || gm_op_multiplies(op->op);
 }
@@ -31,6 +31,8 @@ void gm_case_profile_set(struct gm_case *c, enum gm_profile profile)
     if (profile == GM_PROFILE_INT8 && is_matmul(c->op))
         c->program->inputs[1].frozen = true;
     gm_program_profile_set(c->program, profile);
+    if (profile == GM_PROFILE_INT8_2)
+        c->program->nodes[0].int8 = gm_node_takes_int8(&c->program->nodes[0]);
 }
 
 bool gm_case_is_edge(const struct gm_case *c)

@@ -52,7 +52,8 @@ struct gm_case_op {
 const char *gm_case_op_name(const struct gm_case_op *op);
 /* Whether this profile has something to say of it: the tensor profiles of products alone. */
 bool gm_case_is_of(const struct gm_case_op *op, enum gm_profile profile);
-/* Makes its program one for the profile. Under int8/1 the right operand is frozen. */
+/* Makes its program one for the profile. Under int8/1 the right operand is frozen, and under
+   int8/2 a product of any size is marked. */
 void gm_case_profile_set(struct gm_case *c, enum gm_profile profile);
 
 /* In profile fast/1: what docs/internals/numerics.md allows. */

@@ -63,7 +63,7 @@ static bool part_wanted(const struct gm_conformance_options *options, int part)
 {
     if (options->part_set != 0 && (options->part_set >> part & 1) == 0)
         return false;
-    if (options->profile == GM_PROFILE_INT8)
+    if (gm_profile_is_int8(options->profile))
         return PARTS[part].int8;
     return gm_profile_is_exact(options->profile) || PARTS[part].fast;
 }

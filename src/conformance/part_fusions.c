@@ -1,4 +1,4 @@
-/* Runs each program of the start-up self-tests for tensor cores and for the int8/1 profile. They
+/* Runs each program of the start-up self-tests for tensor cores and for the int8 profiles. They
    reach the fused kernels and large tiles that single operations do not. The reference is the
    device's own emulation of the same arithmetic. */
 #include <inttypes.h>
@@ -50,7 +50,7 @@ enum gm_status gm_suite_fusions(struct gm_suite *suite, struct gm_error *err)
     for (; suite->index < suite->count; suite->index++) {
         GM_TRY(gm_suite_go_on(suite, err));
         for (uint32_t i = 0; i < suite->subject_count; i++) {
-            if (profile == GM_PROFILE_INT8)
+            if (gm_profile_is_int8(profile))
                 int8_matmuls_check(suite, i);
             else if (!suite->subjects[i].lost && suite->subjects[i].device->native == profile)
                 selftest_program_check(suite, i, suite->index);

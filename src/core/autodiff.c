@@ -129,6 +129,15 @@ static void accumulate(struct walk *walk, gm_value value, gm_value gradient)
                                                    (gm_value[]){*sum, gradient}, NULL, 0, NULL);
 }
 
+/* Marks the nodes from `first` on as the gradients of `of`. */
+static void passes_set(struct gm_builder *builder, uint32_t first, const struct gm_node *of)
+{
+    const bool linear = gm_node_takes_int8(of) && !gm_node_has_short_segments(of) &&
+                        gm_builder_values(builder)[of->inputs[1]].is_input;
+    for (uint32_t n = first; n < builder->nodes.count; n++)
+        gm_builder_nodes(builder)[n].pass = linear ? GM_PASS_LINEAR_BACKWARD : GM_PASS_BACKWARD;
+}
+
 static void visit(struct walk *walk, const struct gm_node *node)
 {
     const struct gm_op_desc *desc = gm_op_find(node->op);
@@ -151,7 +160,9 @@ static void visit(struct walk *walk, const struct gm_node *node)
         return;
     }
     struct gm_error err = {.text = ""};
+    const uint32_t first = walk->builder->nodes.count;
     enum gm_status status = desc->grad(&grad, &err);
+    passes_set(walk->builder, first, node);
     if (status != GM_OK)
         gm_builder_fail(walk->builder, status, "%s", err.text);
     for (uint32_t i = 0; i < node->input_count; i++)

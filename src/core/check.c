@@ -138,7 +138,7 @@ static enum gm_status check_int8(const struct gm_program *program, const struct 
     for (uint32_t i = 0; node->int8 && i < 2; i++) {
         const struct gm_tensor_desc *x = &program->values[node->inputs[i]];
         if (gm_u64_max(gm_tensor_rows(x), gm_tensor_cols(x)) > UINT64_C(1) << 30)
-            return gm_error_set(err, GM_LIMIT, "int8/1: a matrix has over 2^30 rows or columns");
+            return gm_error_set(err, GM_LIMIT, "int8: a matrix has over 2^30 rows or columns");
     }
     return GM_OK;
 }

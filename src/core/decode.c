@@ -122,6 +122,22 @@ static enum gm_status infer_node(struct decoder *d, const struct gm_op_desc *des
     return GM_OK;
 }
 
+static enum gm_status read_marks(struct decoder *d, const struct gm_op_desc *desc,
+                                 struct gm_node *node)
+{
+    const uint64_t commits = (UINT64_C(1) << desc->output_count) - 1;
+    const bool may_mark = d->program->profile == GM_PROFILE_INT8_2 && gm_node_takes_int8(node);
+    uint64_t marks;
+    GM_TRY(gm_cbor_read_u64_max(&d->reader, "commit", commits | (may_mark ? GM_FORMAT_INT8_BIT : 0),
+                                &marks));
+    if ((marks & ~(commits | GM_FORMAT_INT8_BIT)) != 0)
+        return gm_error_set(d->err, GM_INVALID, "commit: names an output that %s lacks",
+                            desc->name);
+    node->commit = (uint8_t)(marks & commits);
+    node->int8 = (marks & GM_FORMAT_INT8_BIT) != 0;
+    return GM_OK;
+}
+
 static enum gm_status read_node(struct decoder *d, struct gm_node *node)
 {
     uint64_t number;
@@ -140,10 +156,7 @@ static enum gm_status read_node(struct decoder *d, struct gm_node *node)
         return gm_error_set(d->err, GM_INVALID, "%s: %" PRIu32 " attributes, expected %" PRIu32,
                             desc->name, attr_count, desc->attr_count);
     GM_TRY(read_numbers(d, "dims", GM_RANK_MAX, &node->dim_count, node->dims));
-    uint64_t commit;
-    GM_TRY(gm_cbor_read_u64_max(&d->reader, "commit", (UINT64_C(1) << desc->output_count) - 1,
-                                &commit));
-    node->commit = (uint8_t)commit;
+    GM_TRY(read_marks(d, desc, node));
     GM_TRY(infer_node(d, desc, node));
     return gm_cbor_end(&d->reader);
 }
@@ -247,7 +260,8 @@ static enum gm_status read_program(struct decoder *d)
     GM_TRY(read_carries(d));
     GM_TRY(gm_cbor_end(&d->reader));
     GM_TRY(gm_cbor_read_done(&d->reader));
-    gm_program_profile_set(d->program, d->program->profile);
+    if (d->program->profile != GM_PROFILE_INT8_2)
+        gm_program_profile_set(d->program, d->program->profile);
     return gm_program_check(d->program, d->err);
 }
 

@@ -20,7 +20,7 @@ static void put_input(struct gm_buf *out, const struct gm_input *input)
     gm_cbor_put_text(out, input->name);
 }
 
-static void put_node(struct gm_buf *out, const struct gm_node *node)
+static void put_node(struct gm_buf *out, const struct gm_node *node, bool marks)
 {
     gm_cbor_put_array(out, 5);
     gm_cbor_put_u64(out, node->op);
@@ -29,7 +29,7 @@ static void put_node(struct gm_buf *out, const struct gm_node *node)
         gm_cbor_put_u64(out, node->inputs[i]);
     put_numbers(out, gm_op_find(node->op)->attr_count, node->attrs);
     put_numbers(out, node->dim_count, node->dims);
-    gm_cbor_put_u64(out, node->commit);
+    gm_cbor_put_u64(out, node->commit | (marks && node->int8 ? GM_FORMAT_INT8_BIT : 0));
 }
 
 enum gm_status gm_program_encode(const struct gm_program *program, struct gm_buf *out)
@@ -47,7 +47,7 @@ enum gm_status gm_program_encode(const struct gm_program *program, struct gm_buf
     gm_cbor_put_u64(out, GM_FORMAT_NODES);
     gm_cbor_put_array(out, program->node_count);
     for (uint32_t i = 0; i < program->node_count; i++)
-        put_node(out, &program->nodes[i]);
+        put_node(out, &program->nodes[i], program->profile == GM_PROFILE_INT8_2);
     gm_cbor_put_u64(out, GM_FORMAT_OUTPUTS);
     gm_cbor_put_array(out, program->output_count);
     for (uint32_t i = 0; i < program->output_count; i++) {

@@ -16,4 +16,7 @@ enum {
     GM_FORMAT_CARRIES = 6,
 };
 
+/* Under int8/2, this bit beside a node's commit bits marks it as `int8`. */
+enum { GM_FORMAT_INT8_BIT = 16 };
+
 #endif

@@ -13,6 +13,7 @@ static const char *const NAMES[GM_PROFILE_END] = {
     [GM_PROFILE_TENSOR25] = "tensor25/2",
     [GM_PROFILE_TENSOR24] = "tensor24/2",
     [GM_PROFILE_INT8] = "int8/1",
+    [GM_PROFILE_INT8_2] = "int8/2",
 };
 
 static const char PRIVATE[] = "private/1";

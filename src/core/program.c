@@ -74,16 +74,47 @@ const struct gm_node *gm_program_writer(const struct gm_program *program, gm_val
     return &program->nodes[low];
 }
 
-/* Rows by frozen weights, which are stored either way round. A router stays in f32, as a small
-   error there changes which experts a row takes. */
-static bool multiplies_frozen(const struct gm_program *program, const struct gm_node *node)
+enum { TRANS_A = 0, BATCHED = 2 }; /* attributes of matmul */
+
+bool gm_node_takes_int8(const struct gm_node *node)
 {
-    enum { TRANS_A = 0, BATCHED = 2 };
-    const bool by_rows =
-        node->op == GM_OP_EXPERT_MATMUL ||
-        (node->op == GM_OP_MATMUL && node->attrs[TRANS_A] == 0 && node->attrs[BATCHED] == 0);
-    return by_rows && node->inputs[1] < program->input_count &&
-           program->inputs[node->inputs[1]].frozen && !program->inputs[node->inputs[1]].routes;
+    return node->op == GM_OP_EXPERT_MATMUL ||
+           (node->op == GM_OP_MATMUL && node->attrs[BATCHED] == 0);
+}
+
+bool gm_node_has_short_segments(const struct gm_node *node)
+{
+    return node->op == GM_OP_MATMUL && node->attrs[TRANS_A] != 0;
+}
+
+/* Returns the weights, stored either way round, by which the node multiplies rows, or NULL. A
+   router stays in f32, as a small error there changes which experts a row takes. */
+static const struct gm_input *weights_of(const struct gm_program *program,
+                                         const struct gm_node *node)
+{
+    if (!gm_node_takes_int8(node) || gm_node_has_short_segments(node) ||
+        node->inputs[1] >= program->input_count)
+        return nullptr;
+    const struct gm_input *input = &program->inputs[node->inputs[1]];
+    return input->source == GM_SOURCE_TENSOR && !input->routes ? input : nullptr;
+}
+
+/* Quantizing the other operand of a thin matrix, such as an adapter's, takes what its codes
+   save. */
+static bool is_thin(const struct gm_tensor_desc *matrix)
+{
+    return gm_u64_min(gm_tensor_rows(matrix), gm_tensor_cols(matrix)) <= 32;
+}
+
+static bool is_int8(const struct gm_program *program, const struct gm_node *node)
+{
+    const struct gm_input *weights = weights_of(program, node);
+    if (program->profile != GM_PROFILE_INT8_2)
+        return program->profile == GM_PROFILE_INT8 && weights != nullptr && weights->frozen;
+    if (node->pass == GM_PASS_LINEAR_BACKWARD && gm_node_has_short_segments(node))
+        return !is_thin(&program->values[node->output_first]);
+    return weights != nullptr && !is_thin(&weights->desc) &&
+           !(weights->f32_forward && node->pass == GM_PASS_FORWARD);
 }
 
 static void routers_find(struct gm_program *program)
@@ -105,7 +136,7 @@ void gm_program_profile_set(struct gm_program *program, enum gm_profile profile)
     for (uint32_t n = 0; n < program->node_count; n++) {
         struct gm_node *node = &program->nodes[n];
         node->tc = gm_op_multiplies(node->op) ? gm_profile_tc(program->profile) : 0;
-        node->int8 = profile == GM_PROFILE_INT8 && multiplies_frozen(program, node);
+        node->int8 = is_int8(program, node);
     }
 }
 
@@ -119,7 +150,7 @@ uint64_t gm_node_flops(const struct gm_program *program, const struct gm_node *n
 }
 
 /* An expert's last tile is partly empty, and its weights are read and decoded for few rows. Under
-   int8/1, quantizing them for so few takes what the codes save. */
+   int8, quantizing them for so few takes what the codes save. */
 static uint64_t experts_paid_flops(const struct gm_program *program, const struct gm_node *node)
 {
     enum { EXTRA_ROWS = 64 };

@@ -37,8 +37,9 @@ enum gm_source {
 
 struct gm_input {
     enum gm_source source;
-    bool frozen; /* a TENSOR that many tasks read as it is: worth keeping on the disk */
-    bool routes; /* a router's weights; gm_program_profile_set finds out */
+    bool frozen;      /* a TENSOR that many tasks read as it is: worth keeping on the disk */
+    bool routes;      /* a router's weights; gm_program_profile_set finds out */
+    bool f32_forward; /* int8/2 leaves its forward products in f32. This is not encoded. */
     struct gm_tensor_desc desc;
     char name[GM_PROGRAM_NAME_MAX + 1]; /* 1 to 128 bytes of UTF-8 without control characters */
 };
@@ -55,6 +56,13 @@ struct gm_carry {
     uint32_t input;
 };
 
+/* Why the builder has added a node. This is not encoded, so a decoded node has the first value. */
+enum gm_pass : uint8_t {
+    GM_PASS_FORWARD,
+    GM_PASS_BACKWARD,
+    GM_PASS_LINEAR_BACKWARD, /* a gradient of a matmul of rows by an input */
+};
+
 struct gm_node {
     enum gm_op op;
     uint32_t input_count;
@@ -63,7 +71,8 @@ struct gm_node {
     uint32_t dim_count;
     uint8_t commit; /* bit j: output j's root is in the trace */
     uint8_t tc;     /* how its products add up (kernels/num/products.h): by the program's profile */
-    bool int8;      /* a matmul by the rule of kernels/num/int8.h: likewise */
+    bool int8;      /* a matmul by the rule of kernels/num/int8.h; int8/2 encodes it */
+    enum gm_pass pass;
     uint64_t attrs[GM_OP_ATTRS_MAX];
     uint64_t dims[GM_RANK_MAX];
 };
@@ -85,10 +94,15 @@ struct gm_program {
 void gm_program_free(struct gm_program *program); /* NULL is allowed */
 
 /* Makes it a program for this profile; every program begins as one for exact-f32/1, which serves
-   fast/1 as well. */
+   fast/1 as well. For int8/2 it marks nodes by their passes, which only a built program has. */
 void gm_program_profile_set(struct gm_program *program, enum gm_profile profile);
 /* The node that writes a value, which is no input. */
 const struct gm_node *gm_program_writer(const struct gm_program *program, gm_value value);
+/* Whether the node is a product that can be `int8`. */
+bool gm_node_takes_int8(const struct gm_node *node);
+/* Whether an `int8` node has segments of 1,024 terms, as a weight's gradient does, and not of 1,024
+   blocks. */
+bool gm_node_has_short_segments(const struct gm_node *node);
 /* `tc` of its products. */
 uint8_t gm_profile_tc(enum gm_profile profile);
 /* Whether tasks of this profile can run it. */

@@ -48,6 +48,7 @@ struct gm_price_facts gm_price_claims(const struct gm_report_device *device)
     };
     for (int p = GM_PROFILE_COUNT; p < GM_PROFILE_END; p++)
         facts.tensor_flops_per_s[p] = best_rate(device, GM_FIGURE_MATMUL, (enum gm_profile)p);
+    facts.tensor_flops_per_s[GM_PROFILE_INT8_2] = facts.tensor_flops_per_s[GM_PROFILE_INT8];
     return facts;
 }
 

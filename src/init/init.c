@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "backend/share.h"
+#include "base/cpu.h"
 #include "base/file.h"
 #include "base/linux_only.h"
 #include "base/mem.h"
@@ -56,6 +57,18 @@ static uint32_t equal_cards_count(const struct gm_device_info *card)
     return count;
 }
 
+static double int8_gain_of(const struct gm_device *device, const struct gm_device_info *info)
+{
+    if (gm_profile_is_tensor(device->native))
+        return 0;
+    if (device->int8 == GM_INT8_MMA)
+        return GM_INT8_GAIN_OF_TENSOR_CORES;
+    const bool has_dots = strcmp(info->backend, "cpu") == 0
+                              ? gm_cpu_has_dot(gm_cpu_level_best())
+                              : device->int8 == GM_INT8_DOTS && info->discrete;
+    return has_dots ? GM_INT8_GAIN_OF_DOTS : 0;
+}
+
 /* Adapts the draft to local devices. `named` means that options have chosen them, so the machine's
    other GPUs do not count. */
 static enum gm_status draft_adapt_to_device(struct gm_draft *draft,
@@ -63,16 +76,14 @@ static enum gm_status draft_adapt_to_device(struct gm_draft *draft,
                                             enum gm_draft_fit *fit, struct gm_error *err)
 {
     const struct gm_device *device = devices->devices[0];
-    const bool has_int8 =
-        device->int8 == GM_INT8_MMA || (device->int8 == GM_INT8_DOTS && devices->infos[0].discrete);
-    const struct gm_draft_target target = {
-        .name = devices->infos[0].name,
-        .native = device->native,
-        .int8_gains = has_int8 && !gm_profile_is_tensor(device->native),
-        .card_count = named ? devices->count : equal_cards_count(devices->infos),
-        .cards_hint = named ? NULL : "with train --device gpus",
-        .holds = device_fit_check,
-        .ctx = device};
+    const struct gm_draft_target target = {.name = devices->infos[0].name,
+                                           .native = device->native,
+                                           .int8_gain = int8_gain_of(device, devices->infos),
+                                           .card_count = named ? devices->count
+                                                               : equal_cards_count(devices->infos),
+                                           .cards_hint = named ? NULL : "with train --device gpus",
+                                           .holds = device_fit_check,
+                                           .ctx = device};
     return gm_draft_adapt_to_devices(draft, &target, fit, err);
 }
 

@@ -66,17 +66,25 @@ static enum gm_status cards_fit_check(const void *ctx, const struct gm_composed 
     return GM_OK;
 }
 
-struct gm_draft_target gm_init_cards_to_draft_target(const struct gm_init_cards *cards)
+/* int8 is native on all GPUs, and about as fast as their bf16. So it gains where only some of them
+   share a bf16 profile. */
+static double int8_gain_of(const struct gm_init_cards *cards)
 {
     const double bf16 = native_speed_total(cards, commonest_bf16(cards));
-    /* int8 is native on all GPUs, so it gains where only some of them share a bf16 profile. */
-    struct gm_draft_target target = {
-        .name = cards->name,
-        .remote = true,
-        .native = profile_choose(cards),
-        .int8_gains = bf16 > 0 && 1.5 * bf16 < native_speed_total(cards, GM_PROFILE_EXACT),
-        .holds = cards_fit_check,
-        .ctx = cards};
+    const double all = native_speed_total(cards, GM_PROFILE_EXACT);
+    if (bf16 == 0 || all <= 1.5 * bf16)
+        return 0;
+    return all < GM_INT8_GAIN_OF_TENSOR_CORES * bf16 ? all / bf16 : GM_INT8_GAIN_OF_TENSOR_CORES;
+}
+
+struct gm_draft_target gm_init_cards_to_draft_target(const struct gm_init_cards *cards)
+{
+    struct gm_draft_target target = {.name = cards->name,
+                                     .remote = true,
+                                     .native = profile_choose(cards),
+                                     .int8_gain = int8_gain_of(cards),
+                                     .holds = cards_fit_check,
+                                     .ctx = cards};
     for (const struct gm_init_card *card = cards->list; card < cards->list + cards->count; card++) {
         if (is_native(card, target.native))
             target.card_count = (uint32_t)gm_u64_max(target.card_count, card->group_count);

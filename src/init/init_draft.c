@@ -72,7 +72,7 @@ enum gm_status gm_draft_fit_check(struct gm_draft *draft, const struct gm_draft_
         return gm_error_no_memory(err);
     const enum gm_status status =
         draft->composed.job != NULL
-            ? gm_compose_again(&source, &draft->composed, &composed, err)
+            ? gm_compose_again(&source, &draft->composed, true, &composed, err)
             : gm_compose_source(&source, GM_COMPOSE_OUTLINE, draft->store, &composed, err);
     if (status != GM_OK) {
         gm_mem_free(text);
@@ -142,12 +142,22 @@ static enum gm_status precision_choose(struct gm_draft *draft, const struct gm_d
                                        struct gm_error *err)
 {
     const char *objective = json_string_value(gm_draft_get(draft, NULL, "objective"));
-    const bool allows_int8 = gm_draft_get(draft, NULL, "adapter") != NULL &&
-                             (objective == NULL || strcmp(objective, "grpo") != 0);
-    const char *int8 = target->int8_gains && allows_int8
-                           ? "; the experimental \"precision\": \"int8\" would be much faster there"
-                           : "";
+    const char *given = json_string_value(gm_draft_get(draft, NULL, "precision"));
     const char *native = gm_profile_name(target->native);
+    const char *latest_int8 = gm_profile_name(GM_PROFILE_INT8_2);
+    char int8[GM_ERROR_TEXT_SIZE] = "";
+    if (target->int8_gain > 0 && (objective == NULL || strcmp(objective, "grpo") != 0))
+        gm_text_append(
+            int8, sizeof int8,
+            "; the experimental \"profile\": \"%s\" would be about %.1f times as fast there",
+            latest_int8, target->int8_gain);
+    if (given != NULL && strcmp(given, "int8") == 0 &&
+        gm_draft_get(draft, NULL, "profile") == NULL) {
+        gm_draft_choice_explain(draft, "profile", "%s, because that is the latest int8",
+                                latest_int8);
+        (void)json_object_del(draft->job, "precision");
+        return gm_draft_set(draft, NULL, "profile", json_string(latest_int8), err);
+    }
     if (gm_draft_get(draft, NULL, "precision") != NULL ||
         gm_draft_get(draft, NULL, "profile") != NULL)
         return GM_OK;

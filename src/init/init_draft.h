@@ -30,13 +30,18 @@ struct gm_draft {
 /* How well a job fits a device's memory, from the best to the worst. */
 enum gm_draft_fit { GM_DRAFT_FITS, GM_DRAFT_OFFLOADS, GM_DRAFT_TOO_LARGE };
 
+/* How many times as fast as in f32 a step is in int8. The first is measured
+   (bench/results/accuracy.md), and the second calculated for a T4 (bench/results/gpu.md). */
+static constexpr double GM_INT8_GAIN_OF_DOTS = 1.9;
+static constexpr double GM_INT8_GAIN_OF_TENSOR_CORES = 3.3;
+
 /* The devices that the job is for. This is all that the draft's choices know about the hardware. */
 struct gm_draft_target {
     const char *name;
     bool remote;            /* The devices belong to other machines. */
     enum gm_profile native; /* The numerics profile of the tensor cores, as in struct gm_device. */
-    bool int8_gains;        /* int8 would be much faster on these devices. */
-    uint32_t card_count;    /* How many GPUs could share a step; 0 or 1 means one device. */
+    double int8_gain;    /* int8 would be about this many times as fast. 0: it would gain little. */
+    uint32_t card_count; /* How many GPUs could share a step; 0 or 1 means one device. */
     const char *cards_hint; /* Tells the user which option enables those GPUs; may be NULL. */
     enum gm_status (*holds)(const void *ctx, const struct gm_composed *composed,
                             enum gm_draft_fit *out, struct gm_error *err);

@@ -62,16 +62,16 @@ static uint64_t f32_conversion_bytes(const struct gm_tensor_desc *b, const struc
     return 4 * weights <= slice_bytes ? 4 * weights : 4 * columns * (terms + gm_tensor_rows(y));
 }
 
-/* Returns the scratch memory of an int8/1 matmul: the quantized left operand, and one of at most
+/* Returns the scratch memory of an int8 matmul: the quantized left operand, and one of at most
    nine quantized slices of the weights. A CPU may keep running totals of the result instead. */
 static uint64_t int8_scratch_bytes(const struct gm_tensor_desc *b, const struct gm_tensor_desc *y,
-                                   uint64_t slice_bytes)
+                                   bool short_segments, uint64_t slice_bytes)
 {
     const uint64_t n = gm_tensor_cols(y), blocks = (gm_tensor_count(b) / n - 1) / GM_INT8_BLOCK + 1;
     const uint64_t line_bytes = 4 * gm_int8_scales_at(1, blocks, blocks);
     const uint64_t columns = gm_u64_max(slice_bytes / line_bytes, n / 9) + SLICE_COLUMNS_MIN;
     return (gm_tensor_rows(y) + gm_u64_min(columns, n)) * line_bytes +
-           (blocks > GM_DOT_SEGMENT ? gm_tensor_size_bytes(y) : 0);
+           (!short_segments && blocks > GM_DOT_SEGMENT ? gm_tensor_size_bytes(y) : 0);
 }
 
 /* Returns the GPU scratch memory of a matmul, which holds partial sums, weights converted to f32,
@@ -85,7 +85,7 @@ static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct 
     const uint64_t cuts = (weights / gm_tensor_cols(y) - 1) / GM_DOT_SEGMENT;
     const uint64_t sums_bytes = cuts == 0 ? 0 : (cuts + 1) * gm_tensor_size_bytes(y);
     if (matmul->int8)
-        return int8_scratch_bytes(b, y, slice_bytes);
+        return int8_scratch_bytes(b, y, gm_node_has_short_segments(matmul), slice_bytes);
     uint64_t bytes = f32_conversion_bytes(b, y, slice_bytes);
     if (matmul->tc != 0) {
         const bool whole =
@@ -97,7 +97,7 @@ static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct 
 }
 
 /* Returns the scratch memory of a mixture-of-experts matmul: a checked and a sorted copy of the
-   expert indices, and under int8/1 the quantized input. */
+   expert indices, and under int8 the quantized input. */
 static uint64_t experts_bytes(const struct gm_tensor_desc *values, const struct gm_node *node)
 {
     const struct gm_tensor_desc *a = &values[node->inputs[0]];

@@ -1,7 +1,7 @@
 gm_library(NAME gm_model FOLDER model
   SOURCES adapter.c adapter_config.c adapter_ends.c base_manifest.c bitsandbytes.c config_file.c description.c
     fingerprint.c hf_fields.c json.c json_line.c json_read.c local_weights.c model.c pretrained.c private_folder.c
-    stack.c weight_read.c weights.c wrapper.c
+    sink_mlps.c stack.c weight_read.c weights.c wrapper.c
     families/convnet.c families/decoder.c families/decoder_config.c families/decoder_experts.c
     families/decoder_kinds.c families/exported_build.c families/exported_read.c
     families/gemma4.c families/gpt2.c families/lfm2.c families/mlp.c families/nearest.c

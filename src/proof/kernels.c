@@ -60,7 +60,7 @@ static float block_quantize(const float *x, gm_u64 stride, gm_u64 count, gm_u32 
     return gm_int8_block(v, words);
 }
 
-/* The same under int8/1. The auditor quantizes the committed values itself. */
+/* The same in int8. The auditor quantizes the committed values itself. */
 static void tile_blocks(const struct tile *t, gm_u64 first, gm_u64 end, float chain[ROWS][COLUMNS])
 {
     for (gm_u64 k = first; k < end; k += GM_INT8_BLOCK) {

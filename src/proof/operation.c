@@ -132,7 +132,7 @@ static void matrix_shape(struct matrix *matrix, const struct gm_tensor_desc *des
     matrix->turned = turned;
 }
 
-/* Under int8/1 the product is that of the transformed and rounded operands, whose lines become the
+/* In int8 the product is that of the transformed and rounded operands, whose lines become the
    rows of x here, in whole blocks. `by_columns`: they are its columns so far. */
 static enum gm_status matrix_quantize(struct matrix *x, bool by_columns, uint64_t padded,
                                       struct gm_error *err)
@@ -152,7 +152,7 @@ static enum gm_status matrix_quantize(struct matrix *x, bool by_columns, uint64_
             v[i] = (float)gm_int8_at(words[i / 4], i % 4) * scale;
     }
     gm_mem_free(x->data);
-    *x = (struct matrix){lines, padded, rounded, x->turned || by_columns};
+    *x = (struct matrix){lines, padded, rounded, false};
     return GM_OK;
 }
 
@@ -187,8 +187,9 @@ static enum gm_status operation_read(struct operation *o, struct gm_audit_ground
     for (uint64_t i = 0; node->tc != 0 && i < o->k * o->n; i++)
         o->b.data[i] = gm_tc_operand(o->b.data[i]);
     if (node->int8) {
-        GM_TRY(matrix_quantize(&o->a, false, o->k, err));
+        GM_TRY(matrix_quantize(&o->a, o->a.turned, o->k, err));
         GM_TRY(matrix_quantize(&o->b, !o->b.turned, o->k, err));
+        o->b.turned = true;
     }
     GM_TRY(value_read(ground, iteration, node->output_first, &o->c.data, err));
     if (node->input_count > 2)

@@ -175,11 +175,12 @@ static const float *state_at(const struct gm_part *part, const float *states, ui
 
 /* ---- the dot rule ---- */
 
-/* Under int8/1 a whole block is one term of the dot rule. */
+/* In int8, a long segment has as many blocks as others have terms. */
 static uint64_t segment_terms(const struct gm_part *part)
 {
     _Static_assert(STAGE_TERMS % GM_INT8_BLOCK == 0, "blocks end where a stage does");
-    return GM_DOT_SEGMENT * (part->node->int8 ? GM_INT8_BLOCK : 1);
+    const bool is_long = part->node->int8 && !gm_node_has_short_segments(part->node);
+    return GM_DOT_SEGMENT * (is_long ? GM_INT8_BLOCK : 1);
 }
 
 void gm_stage_chains_begin(const struct gm_part *part, float *state)

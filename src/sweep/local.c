@@ -30,6 +30,7 @@ struct sweep {
     uint64_t start_ms;
     /* The set of `inputs` hashes whose files were already reread to verify a finished job. */
     json_t *checked;
+    struct gm_outlines outlines;
 
     /* The remaining fields describe the current job. */
     size_t index;
@@ -122,7 +123,8 @@ static enum gm_status job_validate(struct sweep *sweep, struct gm_error *err)
             "--out another folder");
     if (json_object_get(sweep->job, "steps") != NULL)
         return GM_OK;
-    return gm_job_outline_visit(sweep->call, &sweep->source.job, step_count_record, sweep, err);
+    return gm_job_outline_visit(sweep->call, &sweep->source.job, &sweep->outlines,
+                                step_count_record, sweep, err);
 }
 
 static enum gm_status job_folder_make(struct sweep *sweep, struct gm_error *err)
@@ -253,7 +255,7 @@ static enum gm_status job_run(struct sweep *sweep, struct gm_error *err)
 
 static enum gm_status job_plan(struct sweep *sweep, struct gm_error *err)
 {
-    GM_TRY(gm_dry_run(sweep->call, &sweep->source.job, err));
+    GM_TRY(gm_dry_run(sweep->call, &sweep->source.job, &sweep->outlines, err));
     gm_sweep_fields_copy(sweep->job, gradmill_context_result(sweep->call->context)->object,
                          "steps tokens flops peak_bytes");
     return GM_OK;
@@ -283,6 +285,7 @@ static enum gm_status jobs_run(struct sweep *sweep, json_t **result, struct gm_e
 {
     GM_TRY(gm_sweep_record_read(sweep->folder, sweep->records, err));
     GM_TRY(jobs_visit(sweep, job_validate, err));
+    gm_outlines_fini(&sweep->outlines);
     GM_TRY(jobs_visit(sweep, job_folder_make, err));
     GM_TRY(jobs_visit(sweep, job_run, err));
     GM_TRY(gm_sweep_compare(sweep->folder, sweep->records, result, err));
@@ -339,6 +342,7 @@ enum gm_status gm_sweep_run_locally(struct gm_call *call, const char *job_path,
     sweep->shared.rules = gm_sweep_rules_find(sweep->folder);
     sweep->shared.has_rewards = true;
     const enum gm_status status = sweep_command_run(sweep, err);
+    gm_outlines_fini(&sweep->outlines);
     json_decref(sweep->records);
     json_decref(sweep->checked);
     gm_mem_free(sweep);

@@ -16,7 +16,8 @@ Test(init_cards, take_bf16_where_it_is_faster_for_all_together)
         {.flops_per_s = 1e13, .native = GM_PROFILE_TENSOR24, .group_count = 2},
         {.flops_per_s = 1e13, .native = GM_PROFILE_EXACT, .group_count = 4}};
     struct gm_draft_target target = target_of(list, 2);
-    cr_assert(target.native == GM_PROFILE_TENSOR24 && target.card_count == 2 && target.int8_gains);
+    cr_assert(target.native == GM_PROFILE_TENSOR24 && target.card_count == 2 &&
+              target.int8_gain > 1.5);
     list[1].flops_per_s = 1e14;
     target = target_of(list, 2);
     cr_assert(target.native == GM_PROFILE_EXACT && target.card_count == 4);

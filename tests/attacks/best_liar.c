@@ -282,16 +282,18 @@ static bool dpo_cheats_simulate(struct gm_training_setup setup)
     return holds;
 }
 
-/* Tries the cheats on an adapter under the profile int8/1, where attention and the adapter make up
-   more of the pay. */
-static bool int8_cheats_simulate(struct gm_training_setup setup)
+/* Tries the cheats in int8, where what stays in f32 makes up more of the pay: on an adapter under
+   int8/1, or on all weights under int8/2. */
+static bool int8_cheats_simulate(struct gm_training_setup setup, enum gm_profile profile)
 {
     struct gm_training training;
     char name[48];
-    (void)snprintf(name, sizeof name, "%s, int8", setup.name);
+    (void)snprintf(name, sizeof name, "%s, %s", setup.name, gm_profile_name(profile));
     bool holds = gm_training_init(&training, &setup, 1, NULL) == GM_OK;
-    if (holds)
-        scene_adapt(&training, 16, GM_PROFILE_INT8);
+    if (holds && profile == GM_PROFILE_INT8)
+        scene_adapt(&training, 16, profile);
+    else if (holds)
+        gm_program_profile_set(training.programs[GM_TRAINING_GRAD_A], profile);
     holds = holds && cheats_simulate(name, training.programs[GM_TRAINING_GRAD_A], 1);
     gm_training_fini(&training);
     return holds;
@@ -535,7 +537,9 @@ int main(int argc, char **argv)
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
         holds = dpo_cheats_simulate(realistic_model_setup(i)) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
-        holds = int8_cheats_simulate(realistic_model_setup(i)) && holds;
+        holds = int8_cheats_simulate(realistic_model_setup(i), GM_PROFILE_INT8) && holds;
+    for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
+        holds = int8_cheats_simulate(realistic_model_setup(i), GM_PROFILE_INT8_2) && holds;
     for (uint32_t i = 0; i < gm_training_setup_count; i++)
         holds = setup_cheats_simulate(gm_training_setups[i]) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)

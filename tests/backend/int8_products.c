@@ -1,5 +1,6 @@
 #include "int8_products.h"
 
+#include <math.h>
 #include <string.h>
 
 #include "conformance/draw.h"
@@ -72,7 +73,7 @@ static void product_check(struct gm_device *device, enum gm_dtype dtype, uint64_
         device, program, GM_PROFILE_INT8, &(struct gm_exec_args){.iterations = 1}, in, &got, &err);
     cr_assert(status == GM_OK || status == GM_DIVERGED, "%s", err.text);
     spec_multiply(&(struct spec_product){m, n, k, in[0].data, wide.data, bias ? in[2].data : NULL,
-                                         NULL, trans_b ? 1 : n, trans_b ? k : 1},
+                                         NULL, trans_b ? 1 : n, trans_b ? k : 1, false},
                   want.data);
     cr_assert(memcmp(got.data, want.data, 4 * m * n) == 0, "%s, %u x %u x %u, trans_b %d",
               gm_dtype_name(dtype), (unsigned)m, (unsigned)n, (unsigned)k, trans_b);
@@ -91,6 +92,41 @@ void int8_products_check(struct gm_device *device)
         if (!gm_dtype_is_quant(dtypes[i / 2]))
             product_check(device, dtypes[i / 2], i < 2 ? 130 : 1, 67, 131, trans_b, i % 4 >= 2);
     }
+}
+
+static void gradient_check(struct gm_device *device, uint64_t m, uint64_t n, uint64_t k)
+{
+    struct gm_tensor in[2] = {tensor_new(GM_DTYPE_F32, k, m), tensor_new(GM_DTYPE_F32, k, n)};
+    struct gm_tensor want = tensor_new(GM_DTYPE_F32, m, n), got;
+    struct gm_builder *builder = gm_builder_new();
+    struct gm_program *program;
+    struct gm_error err = {.text = ""};
+    spec_fill(in[0].data, k, m, 1, false);
+    spec_fill(in[1].data, k, n, 2, false);
+    ((float *)in[0].data)[k / 2 * m] = INFINITY;
+    const gm_value x[] = {gm_builder_input(builder, GM_SOURCE_TENSOR, "dy", in[0].desc),
+                          gm_builder_input(builder, GM_SOURCE_TENSOR, "x", in[1].desc)};
+    gm_builder_output(builder, "dw",
+                      gm_builder_node(builder, GM_OP_MATMUL, 2, x, (uint64_t[]){1, 0, 0}, 0, NULL));
+    cr_assert_eq(gm_builder_finish(builder, &program, NULL), GM_OK);
+    gm_program_profile_set(program, GM_PROFILE_INT8_2);
+    program->nodes[0].int8 = true;
+    cr_assert_eq(gm_host_run(device, program, GM_PROFILE_INT8_2,
+                             &(struct gm_exec_args){.iterations = 1}, in, &got, &err),
+                 GM_DIVERGED, "%s", err.text);
+    spec_multiply(&(struct spec_product){m, n, k, in[0].data, in[1].data, NULL, NULL, n, 1, true},
+                  want.data);
+    cr_assert(memcmp(got.data, want.data, 4 * m * n) == 0, "a gradient of %u x %u x %u",
+              (unsigned)m, (unsigned)n, (unsigned)k);
+    gm_program_free(program);
+    gm_host_tensors_fini((struct gm_tensor[]){in[0], in[1], want, got}, 4);
+}
+
+void int8_gradients_check(struct gm_device *device)
+{
+    gradient_check(device, 35, 135, 130);
+    gradient_check(device, 9, 40, 1024);
+    gradient_check(device, 67, 33, 2 * 1024 + 50);
 }
 
 void int8_segments_check(struct gm_device *device)

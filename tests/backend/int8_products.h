@@ -1,4 +1,4 @@
-/* Compares a device's matmuls under the profile int8/1 with the reference in int8_spec.h. Any
+/* Compares a device's matmuls under the int8 profiles with the reference in int8_spec.h. Any
    difference fails the test. */
 #ifndef GM_TESTS_BACKEND_INT8_PRODUCTS_H
 #define GM_TESTS_BACKEND_INT8_PRODUCTS_H
@@ -7,6 +7,8 @@
 
 /* Checks every weight type, transposed or not, at sizes that leave partial tiles. */
 void int8_products_check(struct gm_device *device);
+/* Checks weights' gradients under int8/2, with one and with several segments. */
+void int8_gradients_check(struct gm_device *device);
 /* Checks a matmul whose K is too long for one summation segment, as in the gradient of a large
    vocabulary. */
 void int8_segments_check(struct gm_device *device);

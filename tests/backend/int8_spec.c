@@ -52,7 +52,8 @@ static struct spec_block *blocks_new(const float *x, size_t lines, size_t line_s
     return blocks;
 }
 
-static float dot(const struct spec_block *a, const struct spec_block *b, size_t count)
+static float dot(const struct spec_block *a, const struct spec_block *b, size_t count,
+                 size_t segment)
 {
     float total = 0, chain = 0;
     for (size_t n = 0; n < count; n++) {
@@ -60,7 +61,7 @@ static float dot(const struct spec_block *a, const struct spec_block *b, size_t 
         for (int i = 0; i < 128; i++)
             sum += a[n].codes[i] * b[n].codes[i];
         chain = fmaf((float)sum, a[n].scale * b[n].scale, chain);
-        if (n % 1024 == 1023 || n + 1 == count)
+        if (n % segment == segment - 1 || n + 1 == count)
             total += chain, chain = 0;
     }
     return total;
@@ -69,10 +70,12 @@ static float dot(const struct spec_block *a, const struct spec_block *b, size_t 
 void spec_multiply(const struct spec_product *p, float *y)
 {
     const size_t count = (p->k + 127) / 128;
-    struct spec_block *a = blocks_new(p->a, p->m, p->k, p->k, 1);
+    struct spec_block *a = p->of_weights ? blocks_new(p->a, p->m, 1, p->k, p->m)
+                                         : blocks_new(p->a, p->m, p->k, p->k, 1);
     struct spec_block *b = blocks_new(p->b, p->n, p->b_column, p->k, p->b_term);
     for (size_t at = 0; at < p->m * p->n; at++) {
-        float x = dot(a + at / p->n * count, b + at % p->n * count, count);
+        float x =
+            dot(a + at / p->n * count, b + at % p->n * count, count, p->of_weights ? 8 : 1024);
         x = p->bias != NULL ? x + p->bias[at % p->n] : x;
         x = p->addend != NULL ? x + p->addend[at] : x;
         y[at] = isnan(x) ? NAN : x;

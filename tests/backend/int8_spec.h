@@ -1,4 +1,4 @@
-/* A reference implementation of the int8/1 matmul, written from docs/internals/numerics.md. It
+/* A reference implementation of the int8 matmul, written from docs/internals/numerics.md. It
    shares no code with the kernels. */
 #ifndef GM_TESTS_BACKEND_INT8_SPEC_H
 #define GM_TESTS_BACKEND_INT8_SPEC_H
@@ -18,6 +18,7 @@ struct spec_product {
     size_t m, n, k;
     const float *a, *b, *bias, *addend;
     size_t b_term, b_column; /* the strides of b along k and along n */
+    bool of_weights;         /* a weight's gradient, whose a is stored as (k, m) */
 };
 void spec_multiply(const struct spec_product *p, float *y);
 

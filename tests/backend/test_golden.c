@@ -7,9 +7,9 @@
 #include "gm_test.h"
 #include "gm_trials.h"
 
-static const enum gm_profile PROFILES[] = {GM_PROFILE_EXACT,      GM_PROFILE_TENSOR25_1,
-                                           GM_PROFILE_TENSOR24_1, GM_PROFILE_TENSOR25,
-                                           GM_PROFILE_TENSOR24,   GM_PROFILE_INT8};
+static const enum gm_profile PROFILES[] = {
+    GM_PROFILE_EXACT,    GM_PROFILE_TENSOR25_1, GM_PROFILE_TENSOR24_1, GM_PROFILE_TENSOR25,
+    GM_PROFILE_TENSOR24, GM_PROFILE_INT8,       GM_PROFILE_INT8_2};
 enum { PROFILE_COUNT = sizeof PROFILES / sizeof *PROFILES };
 
 static void expect_known(const struct gm_case_op *op, enum gm_profile profile,

@@ -1,4 +1,7 @@
-/* Profile int8/1 on the CPU. */
+/* The int8 profiles on the CPU. */
+#include <string.h>
+
+#include "core/autodiff.h"
 #include "gm_test.h"
 #include "int8_products.h"
 #include "kit.h"
@@ -11,6 +14,7 @@ Test(int8, every_level_of_the_cpu_has_the_bits_of_the_specification)
         struct gm_device *device =
             i < all.count ? test_device_open(&all.devices[i]) : test_reference_open();
         int8_products_check(device);
+        int8_gradients_check(device);
         int8_segments_check(device);
         device->ops->close(device);
     }
@@ -44,5 +48,89 @@ Test(int8, it_covers_rows_by_frozen_weights_and_counts_a_quarter_of_their_operat
         cr_assert_eq(gm_program_operations(program), 5 * 1024);
         cr_assert_eq(gm_program_flops(program), p == GM_PROFILE_INT8 ? 3 * 1024 + 512 : 5 * 1024);
     }
+    gm_program_free(program);
+}
+
+static gm_value matrix_add(struct gm_builder *b, enum gm_source source, const char *name,
+                           uint64_t rows, uint64_t cols)
+{
+    return gm_builder_input(b, source, name,
+                            gm_tensor_desc_make(GM_DTYPE_F32, 2, (uint64_t[]){rows, cols}));
+}
+
+/* Five matmuls in a row and their gradients: by trained weights, frozen weights, trained weights
+   with an f32 forward pass, a computed matrix, and thin trained weights. */
+static struct gm_program *layers_program(void)
+{
+    struct gm_builder *b = gm_builder_new();
+    struct gm_program *program;
+    const gm_value trained[] = {matrix_add(b, GM_SOURCE_TENSOR, "trained", 40, 40),
+                                matrix_add(b, GM_SOURCE_TENSOR, "thin", 40, 32),
+                                matrix_add(b, GM_SOURCE_TENSOR, "sink", 40, 40)};
+    const gm_value frozen = matrix_add(b, GM_SOURCE_FROZEN, "frozen", 40, 40);
+    gm_value x = matrix_add(b, GM_SOURCE_DATA, "x", 48, 40), gradients[3];
+    const gm_value factors[] = {trained[0], frozen, trained[2],
+                                gm_builder_node(b, GM_OP_RELU, 1, trained, NULL, 0, NULL),
+                                trained[1]};
+    for (int i = 0; i < 5; i++)
+        x = gm_builder_node(b, GM_OP_MATMUL, 2, (gm_value[]){x, factors[i]},
+                            (uint64_t[]){0, i == 2, 0}, 0, NULL);
+    const gm_value loss = gm_builder_node(b, GM_OP_SUM, 1, &x, NULL, 0, NULL);
+    gm_autodiff(b, loss, 3, trained, gradients);
+    gm_builder_output(b, "loss", loss);
+    for (int i = 0; i < 3; i++)
+        gm_builder_output(b, (char[]){(char)('a' + i), '\0'}, gradients[i]);
+    cr_assert_eq(gm_builder_finish(b, &program, NULL), GM_OK);
+    program->inputs[2].f32_forward = true;
+    gm_program_profile_set(program, GM_PROFILE_INT8_2);
+    return program;
+}
+
+static void marks_expect(const struct gm_program *program)
+{
+    char marks[32] = "";
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        if (program->nodes[n].op == GM_OP_MATMUL)
+            marks[strlen(marks)] = program->nodes[n].int8 ? '8' : '-';
+    }
+    /* After the forward pass come the gradients, from the last layer on, of x and then of the
+       factor. */
+    cr_assert_str_eq(marks, "88---"
+                            "--"
+                            "--"
+                            "88"
+                            "8"
+                            "8");
+}
+
+Test(int8, version_2_covers_all_three_matmuls_of_a_layer_and_its_program_says_which)
+{
+    struct gm_program *program = layers_program(), *decoded;
+    struct gm_buf bytes;
+    marks_expect(program);
+    gm_buf_init(&bytes, GM_PROGRAM_ENCODED_MAX);
+    cr_assert_eq(gm_program_encode(program, &bytes), GM_OK);
+    cr_assert_eq(gm_program_decode(gm_buf_view(&bytes), &decoded, NULL), GM_OK);
+    marks_expect(decoded);
+    cr_assert_eq(gm_program_flops(decoded), gm_program_flops(program));
+    gm_program_free(decoded);
+
+    char *version = memchr(bytes.data, '/', bytes.size_bytes);
+    version[1] = '1';
+    cr_assert_neq(gm_program_decode(gm_buf_view(&bytes), &decoded, NULL), GM_OK);
+    gm_buf_fini(&bytes);
+    gm_program_free(program);
+}
+
+Test(int8, a_program_may_mark_nothing_but_its_products)
+{
+    struct gm_program *program = layers_program(), *decoded;
+    struct gm_buf bytes;
+    cr_assert_eq(program->nodes[0].op, GM_OP_RELU);
+    program->nodes[0].int8 = true;
+    gm_buf_init(&bytes, GM_PROGRAM_ENCODED_MAX);
+    cr_assert_eq(gm_program_encode(program, &bytes), GM_OK);
+    cr_assert_neq(gm_program_decode(gm_buf_view(&bytes), &decoded, NULL), GM_OK);
+    gm_buf_fini(&bytes);
     gm_program_free(program);
 }

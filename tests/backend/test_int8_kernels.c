@@ -62,9 +62,9 @@ static const struct shape SHAPES[] = {
 };
 
 static void shape_check(const struct gm_int8_kernels *kernels, const char *name,
-                        const struct shape *s)
+                        const struct shape *s, bool of_weights)
 {
-    float *a = matrix_filled_new(s->m, s->k, 1, s->k < 9000),
+    float *a = matrix_filled_new(s->m, s->k, 1, s->k < 9000 && !of_weights),
           *bias = matrix_filled_new(1, s->n, 3, false);
     float *b = s->turned ? matrix_filled_new(s->n, s->k, 2, s->k < 9000)
                          : matrix_filled_new(s->k, s->n, 2, false);
@@ -74,7 +74,7 @@ static void shape_check(const struct gm_int8_kernels *kernels, const char *name,
         .m = s->m,
         .n = s->n,
         .k = s->k,
-        .a = {.data = a, .row_stride = s->k, .col_stride = 1},
+        .a = {.data = a, .row_stride = of_weights ? 1 : s->k, .col_stride = of_weights ? s->m : 1},
         .b = {.data = b, .row_stride = s->turned ? 1 : s->n, .col_stride = s->turned ? s->k : 1},
         .c = matrix_filled_new(s->m, s->n, 6, false),
         .c_row_stride = s->n,
@@ -82,13 +82,15 @@ static void shape_check(const struct gm_int8_kernels *kernels, const char *name,
         .addend = s->extras ? addend : NULL};
     struct gm_pool *pool;
     cr_assert(gm_pool_new(s->threads, false, &pool, NULL) == GM_OK);
-    const size_t size_bytes = (gm_int8_workspace_bytes(kernels, s->threads, &gemm) + 63) / 64 * 64;
+    const size_t size_bytes =
+        (gm_int8_workspace_bytes(kernels, s->threads, &gemm, of_weights) + 63) / 64 * 64;
     void *workspace = aligned_alloc(64, size_bytes);
     cr_assert(workspace != NULL);
     memset(workspace, 0xff, size_bytes);
-    gm_int8_run(kernels, gm_gemm_level_get(gm_cpu_level_best()), pool, workspace, &gemm);
+    gm_int8_run(kernels, gm_gemm_level_get(gm_cpu_level_best()), pool, workspace, &gemm,
+                of_weights);
     spec_multiply(&(struct spec_product){s->m, s->n, s->k, a, b, gemm.bias, gemm.addend,
-                                         gemm.b.row_stride, gemm.b.col_stride},
+                                         gemm.b.row_stride, gemm.b.col_stride, of_weights},
                   want);
     for (size_t i = 0; i < s->m * s->n; i++)
         cr_assert(bits_of(gemm.c[i]) == bits_of(want[i]),
@@ -103,8 +105,8 @@ static void shape_check(const struct gm_int8_kernels *kernels, const char *name,
 #define CHECK(name)                                                                                \
     do {                                                                                           \
         extern const struct gm_int8_kernels gm_int8_kernels_##name;                                \
-        for (size_t i = 0; i < sizeof SHAPES / sizeof *SHAPES; i++)                                \
-            shape_check(&gm_int8_kernels_##name, #name, &SHAPES[i]);                               \
+        for (size_t i = 0; i < 2 * sizeof SHAPES / sizeof *SHAPES; i++)                            \
+            shape_check(&gm_int8_kernels_##name, #name, &SHAPES[i / 2], i % 2 != 0);               \
     } while (0)
 
 Test(int8_kernels, every_set_of_instructions_has_the_bits_of_the_specification)

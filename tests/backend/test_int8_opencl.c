@@ -14,6 +14,7 @@ Test(int8, every_kind_of_opencl_kernel_has_the_bits_of_the_specification)
         for (device->int8 = 0; device->int8 <= device->int8_most; device->int8++) {
             gm_opencl_device_of(device)->tuning.scratch_bytes = 0;
             int8_products_check(device);
+            int8_gradients_check(device);
             int8_segments_check(device);
             /* A tiny scratch limit forces the narrowest slices of the weights. */
             gm_opencl_device_of(device)->tuning.scratch_bytes = 1;

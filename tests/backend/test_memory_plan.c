@@ -28,9 +28,10 @@ static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace t
     const struct gm_plan_limits limits = {device_bytes, host_bytes, 0};
     cr_assert_eq(gm_plan_nearest(program, trace, limits, &plan, NULL), GM_OK);
     cr_assert_leq(plan->host_bytes, host_bytes);
-    cr_assert_leq((double)plan->recompute_flops, 0.351 * (double)gm_program_flops(program) + 64,
+    cr_assert_leq((double)plan->recompute_flops,
+                  0.351 * (double)gm_program_operations(program) + 64,
                   "%llu operations beside %llu", (unsigned long long)plan->recompute_flops,
-                  (unsigned long long)gm_program_flops(program));
+                  (unsigned long long)gm_program_operations(program));
     return plan;
 }
 
@@ -271,6 +272,21 @@ static void shape_plans_check(struct gm_device *device, struct gm_device *refere
     memory_limits_check(device, reference, &(struct subject){program, profile, 83, 1, false, false},
                         seen);
     gm_program_free(program);
+}
+
+/* The bands of a trained head end where the segments of its gradient do. */
+Test(memory_plan, a_head_that_is_trained_in_int8_keeps_its_bits_in_bands)
+{
+    static const struct shape shape = {
+        "{\"model_type\":\"gradmill-mlp\",\"inputs\":4,\"hidden\":[40],\"outputs\":83}", 2100, 0, 0,
+        0};
+    const struct gm_device_options options = {.thread_count = 1, .host_memory_bytes = HOST_BYTES};
+    struct gm_device *device;
+    struct seen seen = {};
+    cr_assert_eq(gm_device_open("cpu", &options, &device, nullptr), GM_OK);
+    shape_plans_check(device, device, &shape, GM_PROFILE_INT8_2, &seen);
+    cr_assert_gt(seen.sums, 0);
+    device->ops->close(device);
 }
 
 static const char SOFT_CAPPED[] =

@@ -6,7 +6,8 @@
 #include "shapes.h"
 
 static const uint64_t MB = 1000000;
-static const enum gm_profile PROFILES[] = {GM_PROFILE_EXACT, GM_PROFILE_TENSOR24, GM_PROFILE_INT8};
+static const enum gm_profile PROFILES[] = {GM_PROFILE_EXACT, GM_PROFILE_TENSOR24, GM_PROFILE_INT8,
+                                           GM_PROFILE_INT8_2};
 enum { KINDS = sizeof PROFILES / sizeof *PROFILES };
 
 /* Checks that the plan and its scratch memory fit in `device_bytes`, on a small and a large GPU,

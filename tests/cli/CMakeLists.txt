@@ -80,6 +80,7 @@ gm_script_test(NAME cli_json_limits SCRIPT json_limits.sh ARGS $<TARGET_FILE:gra
 gm_script_test(NAME cli_dry_run SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
 gm_script_test(NAME cli_eval SCRIPT eval.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once asan)
 gm_script_test(NAME cli_eval_verdicts SCRIPT eval.sh ARGS $<TARGET_FILE:gradmill> eval_verdicts.py LABELS ci_once asan)
+gm_script_test(NAME cli_int8 SCRIPT eval.sh ARGS $<TARGET_FILE:gradmill> int8.py)
 gm_script_test(NAME cli_sweep_ranks SCRIPT eval.sh ARGS $<TARGET_FILE:gradmill> sweep_ranks.py LABELS ci_once asan)
 gm_script_test(NAME cli_compare_eval SCRIPT compare_eval.sh ARGS $<TARGET_FILE:gradmill> LABELS all peers)
 gm_script_test(NAME cli_init SCRIPT init.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)

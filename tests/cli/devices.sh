@@ -6,7 +6,7 @@ set -eu
 # The processor is always there, tested, and offered for everything.
 expect 0 '^cpu: .* threads$' devices
 grep -q '^    profiles  exact-f32/1, fast/1$' said.txt || fail "the processor lacks a profile"
-grep -q '^    int8/1    \(dot product\|ordinary multiplication\)$' said.txt || fail "no word on int8/1"
+grep -q '^    int8      \(dot product\|ordinary multiplication\)$' said.txt || fail "no word on int8"
 expect 0 '^cpu: ' devices --no-test
 if grep -q profiles said.txt; then fail "profiles without a test"; fi
 expect 2 'unexpected argument "cpu"' devices cpu

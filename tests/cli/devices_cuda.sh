@@ -15,7 +15,7 @@ cuda_kernels_need
 grep -A 4 '^cuda:1: ' list.txt >second.txt || fail "there is no cuda:1"
 grep -q '^    driver    NVIDIA ' second.txt || fail "no driver"
 grep -q '^    profiles  exact-f32/1' second.txt || { cat second.txt; fail "not offered for exact-f32/1"; }
-grep -q '^    int8/1    tensor cores$' list.txt || fail "no word on int8/1"
+grep -q '^    int8      tensor cores$' list.txt || fail "no word on int8"
 GM_FAKE_CUDA_CAPABILITY=61 "$gradmill" devices --json | grep -q '"backend":"cuda"[^}]*"int8":"\(dot product\|ordinary multiplication\)"' ||
     fail "a card without tensor cores does not say how it runs int8/1"
 id=$(sed -n 's/^    id  *//p' second.txt)

@@ -31,7 +31,7 @@ if [ "$2" = opencl ] || [ "$2" = speed ]; then
     [ "$2" = opencl ] || "$python" -c 'import peft, bitsandbytes' || exit 77
     proof pocl '' --device opencl:0 --speed-options '--model HuggingFaceTB/SmolLM2-135M-Instruct --seq 32 --steps 2'
     said 'tensor24/2: passed, emulated'
-    [ "$2" = opencl ] || { said '[0-9] tokens/s in int8/1' && said '[0-9] tokens/s in PEFT'; }
+    [ "$2" = opencl ] || { said '[0-9] tokens/s in int8/2' && said '[0-9] tokens/s in PEFT'; }
     no_row pocl 'no result of a GPU'
     exit 0
 fi
@@ -40,7 +40,7 @@ export LD_LIBRARY_PATH="$2" OCL_ICD_VENDORS=/dev/null GM_FAKE_CUDA_CAPABILITY=89
 unset CUDA_VISIBLE_DEVICES
 cuda_kernels_need
 proof well ''
-for line in 'exact-f32/1: passed, native' 'int8/1: passed, native' 'tensor24/2: passed, native' 'tensor25/2: passed, emulated'; do
+for line in 'exact-f32/1: passed, native' 'int8/1: passed, native' 'int8/2: passed, native' 'tensor24/2: passed, native' 'tensor25/2: passed, emulated'; do
     said "$line"
 done
 for worker in worker-1 worker-2 liar; do
@@ -62,7 +62,7 @@ no_row well 'stand-in driver'
 cp -R well card
 sed -i 's/Fake 0/<b>A|100/; s/[.]fake//' card/devices.log
 ! tree/scripts/gpu-proof --table well card >said.txt || fail "the stand-in is in the table"
-said '^| ?b?A?100 (sm_89) | .*CUDA 13.0 | [0-9a-z]* | [1-9][0-9]* of [0-9]*, only relu | passed, 4 of 4 | exact-f32/1, int8/1, tensor24/2 | passed | passed |'
+said '^| ?b?A?100 (sm_89) | .*CUDA 13.0 | [0-9a-z]* | [1-9][0-9]* of [0-9]*, only relu | passed, 5 of 5 | exact-f32/1, int8/1, int8/2, tensor24/2 | passed | passed |'
 echo 'train f32 exact-f32/1 0' >card/pins.txt
 no_row card 'another job'
 

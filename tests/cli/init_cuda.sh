@@ -11,7 +11,7 @@ cuda_kernels_need
 PYTHONPATH=$sources/tests/cli python3 -B -c 'import tiny_chat; tiny_chat.model("base"); tiny_chat.job()'
 GM_FAKE_CUDA_CAPABILITY=86 expect 0 'profile  *tensor24/2' init base data.jsonl --out ampere.json
 ! grep int8 said.txt || fail "int8 is named beside native bf16"
-GM_FAKE_CUDA_CAPABILITY=75 expect 0 'precision  *f32, .*"int8" would be much faster' init base data.jsonl --out turing.json
+GM_FAKE_CUDA_CAPABILITY=75 expect 0 'precision  *f32, .*"int8/2" would be about 3.3 times as fast' init base data.jsonl --out turing.json
 
 # Each of several identical GPUs gets a shard, unless the batch would have to grow because every
 # shard needs room for the longest sample.

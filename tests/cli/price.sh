@@ -17,7 +17,7 @@ grep -q proven said.txt && ! grep -q 'nothing proven' said.txt && fail "somethin
 "$gradmill" price a.report --json >price.json
 grep -q '"rests_on":"claimed"' price.json || fail "--json does not say that it is claimed"
 grep -q '"per_verified_exaflop":null' price.json || fail "an unproven operation has a price"
-grep -q '"tensor_flops_per_s":{"tensor25/1":3000000000.0,"tensor24/1":4000000000.0,"tensor25/2":5000000000.0,"tensor24/2":6000000000.0,"int8/1":7000000000.0}' price.json ||
+grep -q '"tensor_flops_per_s":{"tensor25/1":3000000000.0,"tensor24/1":4000000000.0,"tensor25/2":5000000000.0,"tensor24/2":6000000000.0,"int8/1":7000000000.0,"int8/2":7000000000.0}' price.json ||
     fail "--json has no rate of the tensor profiles"
 
 # A kernel that is over three times as fast as a copy voids the claims.

@@ -56,6 +56,26 @@ def betas_are_ranked_by_accuracy():
     assert sweep("objective.beta=0.1,5", "betas")[0] == jobs
 
 
+def jobs_that_share_a_reading_are_planned_as_alone():
+    def plan(*more):
+        return json.loads(run("train", "job.json", "--dry-run", "--json", *more)[0].splitlines()[-1])
+
+    fields = ("steps", "tokens", "flops", "peak_bytes")
+    sweeps = {"train.batch": "2,4", "adapter.rank": "2,8", "train.epochs": "1,3"}
+    sweeps |= {"train.optimizer.lr": "0.1,0.2", "train.schedule.warmup": "1,2"}
+    sweeps |= {"train.seed": "1,2", "data.system": "Hi,Hello", "train.seq": "48,96"}
+    for version in 1, 3:
+        tiny.job(version=version, data={"validation": 0.2})
+        whole = tiny.read("job.json")
+        whole["train"] = {"epochs": 2, "batch": 2, "seq": 64}
+        tiny.write("job.json", whole)
+        for name, values in sweeps.items():
+            jobs = plan("--sweep", f"{name}={values}")["jobs"]
+            for job, value in zip(jobs, values.split(","), strict=True):
+                alone = plan("--set", f"{name}={value}")
+                assert [job[x] for x in fields] == [alone[x] for x in fields], (name, value)
+
+
 HELD = [
     {"messages": [tiny.said("user", "?"), tiny.said("assistant", "a" * n)]} for n in range(1, 7)
 ]
@@ -64,3 +84,4 @@ null_is_the_job_without_the_field()
 seeds_are_ranked_on_the_same_samples_only()
 samples_of_the_training_data_are_ranked_on_a_validation_file()
 betas_are_ranked_by_accuracy()
+jobs_that_share_a_reading_are_planned_as_alone()

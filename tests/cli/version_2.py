@@ -88,7 +88,7 @@ def test_a_step_is_that_of_the_same_samples_padded():
 
 def test_every_precision_agrees_too():
     job(CHATS[:4], SGD | {"batch": 4, "seq": 160})
-    for setting in ("precision=bf16", "precision=int8", "profile=fast/1", "model.quantize=q8"):
+    for setting in ("precision=bf16", "precision=int8", "profile=int8/2", "profile=fast/1", "model.quantize=q8"):
         assert_close(train(setting)[1], train(setting, "version=1")[1], 0.01)
 
 

@@ -27,14 +27,15 @@ static uint64_t fused_norm_launch_count(void)
 
 /* Compares the GPU with the CPU without hashing, with hashing, and with intermediate values read
    out, each under the plain and the smallest memory plan. Some of these runs must launch `kernel`.
-   A GPU without bf16 runs the profile int8/1. */
+   A GPU without bf16 runs the profile int8/1, unless the program has int8/2. */
 static void expect_gpu_matches_cpu(const char *capability, enum gm_warpgroups warpgroups,
                                    const char *kernel, struct gm_program *program)
 {
     setenv("GM_FAKE_CUDA_CAPABILITY", capability, 1);
     struct gm_device *device = cuda_open(NULL), *processor = processor_open();
-    const enum gm_profile profile =
-        gm_profile_is_tensor(device->native) ? device->native : GM_PROFILE_INT8;
+    const enum gm_profile profile = program->profile == GM_PROFILE_INT8_2  ? GM_PROFILE_INT8_2
+                                    : gm_profile_is_tensor(device->native) ? device->native
+                                                                           : GM_PROFILE_INT8;
     device->warpgroups = warpgroups;
     gm_cuda_device_of(device)->tuning.compute_units =
         1; /* With one multiprocessor, even small matmuls use large tiles. */
@@ -108,6 +109,23 @@ Test(cuda_fuse, int8_with_preferences)
 {
     expect_gpu_matches_cpu("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_norm_grad_codes",
                            shape_dpo_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_BF16}));
+}
+
+Test(cuda_fuse, int8_with_all_weights_trained)
+{
+    struct gm_program *program = shape_program(&(struct shape){SMALL_WIDE_LLAMA, 1, 37, 0, 0});
+    program->profile = GM_PROFILE_INT8_2;
+    expect_gpu_matches_cpu("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_int8_128", program);
+}
+
+Test(cuda_fuse, int8_beside_quantized_weights_in_f32)
+{
+    struct gm_program *program =
+        shape_program(&(struct shape){SMALL_WIDE_LLAMA, 1, 37, 4, GM_DTYPE_NF4});
+    program->profile = GM_PROFILE_INT8_2;
+    for (uint32_t i = 0; i < program->input_count; i++)
+        program->inputs[i].f32_forward = strstr(program->inputs[i].name, ".mlp.") != NULL;
+    expect_gpu_matches_cpu("75", GM_WARPGROUPS_NEVER, "gm_k_widen", program);
 }
 
 /* ---- shapes that the small models lack ---- */

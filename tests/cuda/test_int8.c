@@ -17,9 +17,11 @@ static void expect_int8_matches_spec(enum gm_int8_way way, uint32_t compute_unit
     device->int8 = way;
     tuning->compute_units = compute_units;
     int8_products_check(device);
+    int8_gradients_check(device);
     /* A tiny scratch limit forces the narrowest slices of the weights. */
     tuning->scratch_bytes = 1;
     int8_products_check(device);
+    int8_gradients_check(device);
     cr_assert_gt(cuda_counter(kernel), 0);
     device->ops->close(device);
 }

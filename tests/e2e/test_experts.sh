@@ -47,7 +47,7 @@ if [ -n "$driver" ] && ! { has_opencl && has_stand_in; }; then
     say "skipped: there is no OpenCL device, or the program was built without CUDA kernels"
     exit 77
 fi
-for profile in exact-f32/1 tensor24/2 int8/1; do
+for profile in exact-f32/1 tensor24/2 int8/1 int8/2; do
     job_make short 2 "$packed" "\"profile\": \"$profile\","
     same_on --level scalar
     [ -n "$driver" ] || continue

@@ -1,7 +1,7 @@
 #!/bin/sh
 # A LoRA job in int8 must give the same weights locally and through a broker: in shards beside a
 # cheating worker, in segments that a second worker repeats, and with packing, DPO and DiLoCo. It
-# costs less than in f32, and int8 is refused if no weights are frozen.
+# costs less than in f32. The same holds for a job that trains all weights, under int8/2.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"
@@ -37,11 +37,11 @@ f32=$alone
 sed 's|"precision": "int8"|"profile": "int8/1"|' "$dir/packed.json" >"$dir/named.json"
 train_alone named
 [ "$alone" != "$f32" ] || fail "int8 gives the weights of f32"
-refuses 'int8 is for the matmuls with a frozen base' --set adapter=null
+refuses 'int8/1 is for the matmuls with a frozen base' --set adapter=null --set profile=int8/1
 refuses 'write "precision": "int8" at the top' --set train.precision=int8
 refuses 'q8 stores the base in 8 bits' --set model.quantize=int8
 "$gradmill" train "$dir/packed.json" --dry-run --set precision=bf16 2>&1 | tr -s '\n ' ' ' |
-    grep -q 'would emulate.*"precision": "int8"' || fail "bf16 on a CPU does not point to int8"
+    grep -q 'would emulate.*"profile": "int8/2"' || fail "bf16 on a CPU does not point to int8"
 refuses 'private data has a profile of its own' --set "data={\"kind\": \"private\", \"sets\": [\"x\"]}"
 
 broker_start --price 1000000
@@ -57,8 +57,23 @@ worker_start house
 scalar_start() { [ -e "$dir/a.pid" ] || worker_start a --level scalar; }
 export after_ban=scalar_start
 liar_convict scaled "packed rows beside a liar" submit packed
-finish TERM a
 [ "$(job_text profile)" = int8/1 ] || fail "the job's profile is $(job_text profile)"
+
+# A shard's 1,152 rows are more than one segment of a weight's gradient.
+job_write whole 8 2 0.5 144
+sed -i 's|exact-f32/1|int8/2|' "$dir/whole.json"
+sed -i 's/"n_embd": 16/"n_embd": 48/' "$dir/config.json"
+train_alone whole
+whole=$alone
+rm -r "$dir/fetched" "$dir"/broker/fraud/*.fraud
+liar_start forger scaled
+submit whole
+until_true grep -q "key $(key_hex forger) is banned" "$dir/broker.log"
+job_wait
+same_params "all weights beside a liar"
+[ "$(job_text profile)" = int8/2 ] || fail "the job's profile is $(job_text profile)"
+finish TERM forger
+finish TERM a
 
 for name in house broker; do
     finish TERM $name
@@ -75,6 +90,13 @@ submit dpo
 job_wait
 same_params "DPO in segments with twins"
 [ "$(job_number single_steps)" = 0 ] || fail "a step has no twin"
+
+rm -r "$dir/fetched"
+alone=$whole
+submit whole
+job_wait
+same_params "all weights in segments"
+ask verify "$job" --replay 2 --job "$dir/whole.json" >/dev/null || fail "the replay differs"
 
 job_make diloco '"path": "texts.jsonl"' '' '"diloco": { "replicas": 2, "inner_steps": 4 },'
 submit diloco

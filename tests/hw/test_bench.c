@@ -83,7 +83,8 @@ Test(bench, measures_every_kind_on_the_processor)
         struct gm_figure_spread spread = gm_figure_spread(&out->figures.list[i]);
         cr_assert(spread.low > 0 && spread.low <= spread.median && spread.median <= spread.high);
     }
-    for (int p = 0; p < GM_PROFILE_END; p++)
+    /* int8/2 has the matmuls of int8/1. */
+    for (int p = 0; p < GM_PROFILE_INT8_2; p++)
         cr_assert_not_null(gm_bench_best(&out->figures, GM_FIGURE_MATMUL, (enum gm_profile)p));
     /* A GPU fills the report, and what comes last is left out: it must not be what jobs use. */
     bool replaced = false;

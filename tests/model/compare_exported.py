@@ -134,7 +134,7 @@ def test_validation_has_no_dropout():
 
 
 def test_each_profile_gives_nearly_the_gradients_of_pytorch():
-    for profile in "tensor24/2", "tensor25/2", "int8/1":
+    for profile in "tensor24/2", "tensor25/2", "int8/1", "int8/2":
         assert 1e-5 < worst(gradients("tagger", PLAIN, f"profile={profile}"), recorded("tagger", "grad.")) < 0.02
         train("tagger", profile.replace("/", "-"), f"profile={profile}")
 
@@ -145,8 +145,8 @@ def test_a_profile_that_spoils_a_graph_is_refused():
         refused(3, "would spoil this model", "train", "regressor/job.json", "--out", "spoilt", *sets(setting))
         refused(3, "would spoil this model", "train", "regressor/job.json", "--dry-run", *sets(setting))
     run("train", "regressor/job.json", "--dry-run", *sets("precision=bf16", "model.weights=absent.safetensors"))
-    refused(3, "int8 is for the matmuls with a frozen base", "train", "regressor/job.json", "--dry-run",
-            *sets("precision=int8"))
+    refused(3, "int8/1 is for the matmuls with a frozen base", "train", "regressor/job.json", "--dry-run",
+            *sets("profile=int8/1"))
 
 
 def test_a_profile_that_changes_the_models_own_products_much_is_warned_of():

@@ -126,7 +126,7 @@ Test(job_file, mistakes_are_refused_with_their_line)
          "jobs/job.json:13: verify.replay: true is not a number"},
         {14, "\"profile\": \"fast/2\" }",
          "jobs/job.json:14: profile: \"fast/2\" is not supported (expected "
-         "exact-f32/1|fast/1|tensor25/1|tensor24/1|tensor25/2|tensor24/2|int8/1)"},
+         "exact-f32/1|fast/1|tensor25/1|tensor24/1|tensor25/2|tensor24/2|int8/1|int8/2)"},
         {14, "\"profil\": 1 }",
          "jobs/job.json:14: profil: unknown field, did you mean \"profile\"?"},
     };
@@ -183,7 +183,8 @@ Test(job_file, a_mistake_about_precision_names_the_remedy)
     static const char *const cases[][2] = {
         {"\"profile\": \"bf16\" }", "profile: write \"precision\": \"bf16\" at the top level"},
         {"\"profile\": \"int8\" }", "profile: write \"precision\": \"int8\" at the top level"},
-        {"\"precision\": \"int8\" }", "trains all weights: leave this out"},
+        {"\"profile\": \"int8/1\" }", "trains all weights: write \"int8/2\""},
+        {"\"precision\": \"bf16\", \"f32_forward\": true }", "needs \"profile\": \"int8/2\""},
         {"\"bf16\": true }", "bf16: write \"precision\""},
         {"\"profile\": {\"tensor25/2\": 2, \"fast/1\": 2} }", "divided only between"},
         {"\"profile\": {\"tensor25/1\": 2, \"tensor24/2\": 2} }", "divided only between"},

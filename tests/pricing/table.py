@@ -104,7 +104,7 @@ def rates_check():
             close(float(unit) * float(tflops), float(hour), 1e-3)
             close(float(hour), one["per_hour"], 1e-5)
         priced_by = {row["profiles"][0] for row in rows}
-        tensor = set(one["devices"][0]["tensor_flops_per_s"]) - {"int8/1"}
+        tensor = set(one["devices"][0]["tensor_flops_per_s"]) - {"int8/1", "int8/2"}
         assert priced_by == tensor | {"exact-f32/1"}, priced_by
 
 

@@ -242,6 +242,7 @@ Test(answer_rerun, every_family_on_every_device)
         family_answers_check(cpu, device, "llama+lora", GM_PROFILE_EXACT);
         family_answers_check(cpu, device, "gpt2+lora", GM_PROFILE_TENSOR24);
         family_answers_check(cpu, device, "llama+lora", GM_PROFILE_INT8);
+        family_answers_check(cpu, device, "llama", GM_PROFILE_INT8_2);
         family_answers_check(cpu, device, "llama", GM_PROFILE_TENSOR25);
         edge_case_answers_check(cpu, device);
         device->ops->close(device);

@@ -132,6 +132,7 @@ Test(large_draws, reach_every_tile_of_each_family_under_each_profile)
             expect_all_drawable(MODELS[i], 3, 16, profiles[p]);
         }
         expect_all_drawable(MODELS[i], 3, 16, GM_PROFILE_INT8);
+        expect_all_drawable(MODELS[i], 3, 0, GM_PROFILE_INT8_2);
     }
 }
 

@@ -108,6 +108,8 @@ Test(parts, give_products_of_codes)
     audit_operations(GM_PROFILE_INT8, GM_CASE_PLAIN, 100, 24);
     audit_operations(GM_PROFILE_INT8, GM_CASE_HOSTILE, 200, 12);
     audit_operations(GM_PROFILE_INT8, GM_CASE_EDGE, 0, 12);
+    audit_operations(GM_PROFILE_INT8_2, GM_CASE_PLAIN, 100, 24);
+    audit_operations(GM_PROFILE_INT8_2, GM_CASE_EDGE_HOSTILE, 0, 12);
 }
 
 /* ---- attention ---- */

@@ -244,6 +244,24 @@ Test(stages, go_on_block_by_block_under_int8)
     device->ops->close(device);
 }
 
+static void make_weights_gradient(struct gm_case *c)
+{
+    gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(2 * 1024 + 300, 19));
+    gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(2 * 1024 + 300, 21));
+    for (int i = 0; i < 3; i++)
+        gm_case_attr(c, i == 0);
+}
+
+Test(stages, of_a_weights_gradient_in_int8_begin_anew_with_each_short_segment)
+{
+    static const struct sum sum = {{.op = GM_OP_MATMUL, .make = make_weights_gradient}, 1, 1};
+    struct gm_device *device = test_cpu_open(NULL, 2);
+    struct audit_cost cost = {0};
+    audit_sum(&sum, GM_PROFILE_INT8_2, GM_CASE_PLAIN, 0, device, &cost);
+    cr_assert_gt(cost.tiles, 0);
+    device->ops->close(device);
+}
+
 Test(stages, go_on_as_tensor_cores_add)
 {
     audit_sums(GM_PROFILE_TENSOR25, GM_CASE_PLAIN);

@@ -27,7 +27,7 @@ for level in $levels; do
     expect 0 743fac0bd302c01b0327a9e8427e1a2d843910170973feb86aa7338ddaa574dc \
         train "$level/job.json" --out "$level/run" --resume --device cpu --level "$level"
     grep -q 'resuming after step' said.txt || fail "the run that Linux had stopped did not resume"
-    for sample in store3 store5-adapter store6-quantized int8-1 tensor24-2 tensor25-1; do
+    for sample in store3 store5-adapter store6-quantized int8-1 int8-2 tensor24-2 tensor25-1; do
         mkdir "$level/$sample"
         tar -xJf "$sources/tests/stored/$sample.tar.xz" -C "$level/$sample" --no-same-owner
         expect 0 "$(cat "$level/$sample/job.expected")" \

@@ -39,9 +39,9 @@ cp -R "$job" tree/examples/
 grep -q 'stand-in driver' said.txt || fail "$(cat said.txt)"
 sed -i 's/Fake 0/Card/; s/[.]fake//' "$unpacked/gpu-proof-1/devices.log"
 tree/scripts/gpu-proof --table "$unpacked/gpu-proof-1" | tee said.txt
-grep -q 'only relu | passed, 4 of 4 | exact-f32/1, int8/1, tensor24/2 | passed | not run | not run |' said.txt || fail "another row"
+grep -q 'only relu | passed, 5 of 5 | exact-f32/1, int8/1, int8/2, tensor24/2 | passed | not run | not run |' said.txt || fail "another row"
 
-sed -i '/^train int8/s/ [0-9a-f]*$/ 0123456789/; $s/$/1/' "$job/pins.txt"
+sed -i '/^train int8 /s/ [0-9a-f]*$/ 0123456789/; $s/$/1/' "$job/pins.txt"
 click home 'the hash of int8/1|decoding'
 [ -s "$unpacked/gpu-proof-2/gradients-int8.safetensors" ] || fail "no gradients were kept"
 

@@ -30,7 +30,11 @@ from .translate import Trace, translate
 _TRACED_SAMPLES = (11, 13)
 _CHECKED_SAMPLES = 3
 _BATCH = 32
-_PRECISIONS = ("f32", "bf16", "int8")
+_PRECISIONS: dict[str, Record] = {
+    "f32": {},
+    "bf16": {"precision": "bf16"},
+    "int8": {"profile": "int8/2"},
+}
 # The job file comes last, so that a folder that has one is complete.
 _FILES = (
     *("graph.json", "model.safetensors", "x.npy", "y.npy"),
@@ -131,8 +135,7 @@ def _write_job(folder: Path, name: str, samples: int, validation: Any, precision
     train = {"epochs": 3, "batch": max(1, min(_BATCH, samples)), "clip_norm": 1}
     defaults = {"optimizer": {"lr": 5e-5}, "schedule": {"name": "linear"}}
     name = re.sub(r"[^A-Za-z0-9._-]+", "-", name).lstrip(".-")[:64] or "job"
-    more = {} if precision == "f32" else {"precision": precision}
-    files.write_job(folder, name, data, {**train, **defaults}, **more)
+    files.write_job(folder, name, data, {**train, **defaults}, **_PRECISIONS[precision])
 
 
 def _validation(given: Any, rows: Rows, copies: int) -> Rows | float | None:

@@ -135,8 +135,6 @@ def _adapter_settings(chosen: Hyperparameters, extra: Extra, start: str | None) 
         raise invalid("model", message + "lora, lora_r, lora_alpha and modules")
     if chosen.lora is False and (adapter or extra.quantize):
         raise invalid("lora", "lora_r, lora_alpha, modules and quantize need it to be true")
-    if chosen.lora is False and extra.precision == "int8":
-        raise invalid("lora", 'the precision "int8" is for a frozen base, and needs lora')
     return None if chosen.lora is False else adapter | _without_nones(**{"from": start})
 
 

@@ -1,4 +1,4 @@
-/* Lowers matmuls of the profile int8/1, for every kind of device. The left operand is quantized
+/* Lowers matmuls of the int8 profiles, for every kind of device. The left operand is quantized
    once. The weights are quantized in slices of columns that fit the scratch memory, and each slice
    is followed by its matmul. */
 #include "backend/lower/lower_int8.h"
@@ -43,13 +43,14 @@ static struct tile tile_choose(const struct gm_tuning *tuning, uint64_t m, uint6
                : (struct tile){GM_KERNEL_tensor_int8_64, 64};
 }
 
-/* Quantizes rows (or, for the weights, output columns) [first, first + count) of an input, into
-   scratch memory at `at`. */
+/* Quantizes the lines [first, first + count) of an input, which are the result's rows for the left
+   operand and its columns for the right one, into scratch memory at `at`. */
 static void quantize_lower(const struct gm_tuning *tuning, struct gm_lowering *l, uint32_t input,
                            uint64_t first, uint64_t count, uint64_t at)
 {
-    const uint64_t terms = gm_tensor_cols(l->inputs[0]),
-                   blocks = gm_u64_divide_up(terms, GM_INT8_BLOCK);
+    const bool turned = input == 0 ? gm_node_has_short_segments(l->node) : l->node->attrs[1] == 0;
+    const uint64_t terms = (turned ? gm_tensor_rows : gm_tensor_cols)(l->inputs[input]);
+    const uint64_t blocks = gm_u64_divide_up(terms, GM_INT8_BLOCK);
     if (tuning->kind == GM_TUNING_GPU)
         gm_lower_launch(l, GM_KERNEL_int8_codes_tile, gm_u64_divide_up(count, CODES_LINES) * blocks,
                         1);
@@ -61,16 +62,17 @@ static void quantize_lower(const struct gm_tuning *tuning, struct gm_lowering *l
     gm_lower_u64(l, terms);
     gm_lower_u64(l, first);
     gm_lower_u64(l, gm_tensor_cols(l->inputs[input]));
-    gm_lower_u32(l, input == 1 && l->node->attrs[1] == 0);
+    gm_lower_u32(l, turned);
     gm_lower_u32(l, gm_lower_weights_format(l->inputs[input]->dtype));
 }
 
 uint64_t gm_lower_int8_left_quantize(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
-    const uint64_t rows = gm_tensor_rows(l->inputs[0]);
-    const uint64_t at =
-        gm_lower_scratch_new(l, gm_lower_int8_operand_words(rows, gm_tensor_cols(l->inputs[0])));
-    quantize_lower(tuning, l, 0, 0, rows, at);
+    const uint64_t lines =
+        (gm_node_has_short_segments(l->node) ? gm_tensor_cols : gm_tensor_rows)(l->inputs[0]);
+    const uint64_t terms = gm_tensor_count(l->inputs[0]) / lines;
+    const uint64_t at = gm_lower_scratch_new(l, gm_lower_int8_operand_words(lines, terms));
+    quantize_lower(tuning, l, 0, 0, lines, at);
     return at;
 }
 
@@ -98,8 +100,10 @@ static void matmul_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
     gm_lower_out(l, 0);
     for (int i = 0; mma && i < 2; i++)
         gm_lower_u64(l, 0); /* the result gets no bf16 copy, and is not hashed */
-    const uint64_t numbers[] = {
-        p.m, p.n, gm_u64_divide_up(p.k, GM_INT8_BLOCK) * GM_INT8_WORDS, p.has_bias, count, first};
+    const uint32_t flags = (p.has_bias ? GM_INT8_BIAS : 0) |
+                           (gm_node_has_short_segments(l->node) ? GM_INT8_SHORT_SEGMENTS : 0);
+    const uint64_t numbers[] = {p.m,   p.n,   gm_u64_divide_up(p.k, GM_INT8_BLOCK) * GM_INT8_WORDS,
+                                flags, count, first};
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         gm_lower_u32(l, (uint32_t)numbers[i]);
 }

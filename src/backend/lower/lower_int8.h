@@ -1,4 +1,4 @@
-/* Lowers a matmul of the numeric profile int8/1 to kernel launches. */
+/* Lowers a matmul of an int8 profile to kernel launches. */
 #ifndef GM_BACKEND_LOWER_INT8_H
 #define GM_BACKEND_LOWER_INT8_H
 

@@ -370,6 +370,13 @@ const struct gm_selftest_answer gm_selftest_answers[] = {
     CLIPPING(0x2215bea90ae62f92),
     CLIPPING(0x1c6220a90135fa18),
     CLIPPING(0x2cc5f2a91d0f97ee),
+    {.name = "a weight's gradient under int8/2",
+     .expected = UINT64_C(0x979a4e7bac8b6a73),
+     .op = GM_OP_MATMUL, /* two segments */
+     .inputs = {{.rank = 2, .dims = {1200, 9}, .span = 6, .centre = 127},
+                {.rank = 2, .dims = {1200, 8}, .span = 6, .centre = 127}},
+     .attrs = {1},
+     .int8 = true},
 };
 
 const uint32_t gm_selftest_answer_count = sizeof gm_selftest_answers / sizeof *gm_selftest_answers;

@@ -67,7 +67,7 @@ void gm_trial_experts_add(struct gm_trial *t)
 
 static const struct gm_trial_cases *trial_cases_of(enum gm_profile profile)
 {
-    return profile == GM_PROFILE_INT8 ? &gm_trial_int8_cases : &gm_trial_tensor_cases;
+    return gm_profile_is_int8(profile) ? &gm_trial_int8_cases : &gm_trial_tensor_cases;
 }
 
 /* Builds the trial's program, but allocates no buffers. */

@@ -21,7 +21,7 @@ enum {
     SERIAL_WORK_MAX = 1 << 20,
 };
 static_assert(GM_DOT_SEGMENT % PASS_BLOCKS == 0, "segments end where passes do");
-static_assert(PASS_BLOCKS * GM_INT8_BLOCK >= GM_GEMM_SEGMENT, "c may be the addend up to there");
+static_assert(GM_DOT_SEGMENT == GM_GEMM_SEGMENT, "c may be the addend up to the shortest pass");
 static_assert((int)LINES <= (int)GM_GEMM_PANEL_MAX, "operands gather that many lines");
 
 struct job {
@@ -31,7 +31,11 @@ struct job {
     bool owns_rows; /* whether B is the shared operand, rather than A */
     size_t shared_lines, own_lines;
     uint8_t *shared_area, *own_areas;
-    float *totals; /* the m by n sums of the segments of K finished so far */
+    /* The m by n sums of the segments of K finished so far. Where a pass is a whole segment, C is
+       not needed for partial sums, and holds these. */
+    float *totals;
+    size_t totals_stride;
+    size_t segment_blocks, pass_blocks;
     size_t blocks; /* the number of quantization blocks along K */
     size_t block_first, block_count;
     size_t shared_parts, own_parts; /* a work item takes one part of each operand's lines */
@@ -127,12 +131,13 @@ static void segment_end(const struct job *job, float chains[LINES][LINES], size_
                         size_t col, size_t cols)
 {
     const struct gm_gemm *gemm = job->gemm;
-    const size_t in_totals = row * gemm->n + col, in_c = row * gemm->c_row_stride + col;
-    const bool is_first = job->block_first < GM_DOT_SEGMENT;
+    const size_t in_totals = row * job->totals_stride + col, in_c = row * gemm->c_row_stride + col;
+    const bool is_first = job->block_first < job->segment_blocks;
     const float *x = is_first ? ZEROS : job->totals + in_totals;
-    size_t x_stride = is_first ? 0 : gemm->n;
+    size_t x_stride = is_first ? 0 : job->totals_stride;
     if (!is_last_pass(job)) {
-        job->kernels->add(job->totals + in_totals, gemm->n, chains, x, x_stride, rows, cols);
+        job->kernels->add(job->totals + in_totals, job->totals_stride, chains, x, x_stride, rows,
+                          cols);
         return;
     }
     if (gemm->bias != NULL) {
@@ -173,9 +178,9 @@ static void tile_run(const struct job *job, size_t row, void *a, size_t col, voi
 {
     const struct gm_gemm *gemm = job->gemm;
     const size_t rows = gm_size_min(gemm->m - row, LINES), cols = gm_size_min(gemm->n - col, LINES);
-    const bool resumes = job->block_first % GM_DOT_SEGMENT != 0;
+    const bool resumes = job->block_first % job->segment_blocks != 0;
     const bool ends =
-        is_last_pass(job) || (job->block_first + job->block_count) % GM_DOT_SEGMENT == 0;
+        is_last_pass(job) || (job->block_first + job->block_count) % job->segment_blocks == 0;
     float *c = gemm->c + row * gemm->c_row_stride + col;
     alignas(64) float chains[LINES][LINES];
     if (resumes && (rows < LINES || cols < LINES))
@@ -202,7 +207,7 @@ static void tile_run(const struct job *job, size_t row, void *a, size_t col, voi
 /* Returns the size of 32 quantized lines in the longest pass. */
 static size_t pass_bytes(const struct job *job)
 {
-    return gm_size_min(job->blocks, PASS_BLOCKS) * job->kernels->panel_bytes;
+    return gm_size_min(job->blocks, job->pass_blocks) * job->kernels->panel_bytes;
 }
 
 static size_t own_panels_max(const struct job *job)
@@ -260,12 +265,16 @@ static void item_run(void *ctx, size_t index, size_t thread_index)
 
 /* The shared operand travels between the cores' caches, so it should be the smaller one. B is
    preferred, because the operations before and after a matmul divide their work by rows too. */
-static struct job job_of(const struct gm_int8_kernels *kernels, const struct gm_gemm *gemm)
+static struct job job_of(const struct gm_int8_kernels *kernels, const struct gm_gemm *gemm,
+                         bool short_segments)
 {
     const bool owns_rows = gemm->n <= 2 * gemm->m;
+    const size_t segment = gm_int8_segment_blocks(short_segments ? GM_INT8_SHORT_SEGMENTS : 0);
     return (struct job){.kernels = kernels,
                         .gemm = gemm,
                         .owns_rows = owns_rows,
+                        .segment_blocks = segment,
+                        .pass_blocks = gm_size_min(segment, PASS_BLOCKS),
                         .shared_lines = owns_rows ? gemm->n : gemm->m,
                         .own_lines = owns_rows ? gemm->m : gemm->n,
                         .blocks = gm_size_divide_up(gemm->k, GM_INT8_BLOCK)};
@@ -284,27 +293,31 @@ static void parts_choose(struct job *job, size_t thread_count)
 }
 
 size_t gm_int8_workspace_bytes(const struct gm_int8_kernels *kernels, size_t thread_count,
-                               const struct gm_gemm *gemm)
+                               const struct gm_gemm *gemm, bool short_segments)
 {
-    const struct job job = job_of(kernels, gemm);
+    const struct job job = job_of(kernels, gemm, short_segments);
     return shared_area_bytes(&job) + thread_count * own_area_bytes(&job) +
-           (job.blocks > GM_DOT_SEGMENT ? gemm->m * gemm->n * sizeof(float) : 0);
+           (!short_segments && job.blocks > job.segment_blocks ? gemm->m * gemm->n * sizeof(float)
+                                                               : 0);
 }
 
 void gm_int8_run(const struct gm_int8_kernels *kernels, const struct gm_gemm_level *level,
-                 struct gm_pool *pool, void *workspace, const struct gm_gemm *gemm)
+                 struct gm_pool *pool, void *workspace, const struct gm_gemm *gemm,
+                 bool short_segments)
 {
-    struct job job = job_of(kernels, gemm);
+    struct job job = job_of(kernels, gemm, short_segments);
     if ((double)gemm->m * (double)gemm->n * (double)gemm->k <= SERIAL_WORK_MAX)
         pool = NULL;
     const size_t threads = gm_pool_thread_count(pool);
     job.pack = level->pack;
     job.shared_area = workspace;
     job.own_areas = job.shared_area + shared_area_bytes(&job);
-    job.totals = (void *)(job.own_areas + threads * own_area_bytes(&job));
+    job.totals =
+        short_segments ? gemm->c : (void *)(job.own_areas + threads * own_area_bytes(&job));
+    job.totals_stride = short_segments ? gemm->c_row_stride : gemm->n;
     parts_choose(&job, threads);
-    for (; job.block_first < job.blocks; job.block_first += PASS_BLOCKS) {
-        job.block_count = gm_size_min(job.blocks - job.block_first, PASS_BLOCKS);
+    for (; job.block_first < job.blocks; job.block_first += job.pass_blocks) {
+        job.block_count = gm_size_min(job.blocks - job.block_first, job.pass_blocks);
         gm_pool_run(pool, gm_size_divide_up(job.shared_lines, LINES) * job.block_count,
                     shared_quantize, &job);
         gm_pool_run(pool, job.shared_parts * job.own_parts, item_run, &job);

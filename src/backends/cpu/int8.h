@@ -1,4 +1,4 @@
-/* Matrix multiplication on the CPU under the numeric profile int8/1 (kernels/num/int8.h). The
+/* Matrix multiplication on the CPU under the int8 profiles (kernels/num/int8.h). The
    result's bits do not depend on the instruction set, the number of threads or how the work is
    split. */
 #ifndef GM_CPU_INT8_H
@@ -43,10 +43,11 @@ struct gm_int8_kernels {
 const struct gm_int8_kernels *gm_int8_kernels_get(enum gm_cpu_level level);
 
 size_t gm_int8_workspace_bytes(const struct gm_int8_kernels *kernels, size_t thread_count,
-                               const struct gm_gemm *gemm);
+                               const struct gm_gemm *gemm, bool short_segments);
 /* Runs an int8 matmul, like gm_gemm_run. `level` supplies the packing for operands without a
    `gather` callback. gemm->not_finite is never set. */
 void gm_int8_run(const struct gm_int8_kernels *kernels, const struct gm_gemm_level *level,
-                 struct gm_pool *pool, void *workspace, const struct gm_gemm *gemm);
+                 struct gm_pool *pool, void *workspace, const struct gm_gemm *gemm,
+                 bool short_segments);
 
 #endif

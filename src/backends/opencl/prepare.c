@@ -236,7 +236,7 @@ enum gm_status gm_opencl_prepare(struct gm_device *device, const struct gm_plan 
 {
     struct gm_opencl_device *d = gm_opencl_device_of(device);
     enum gm_status status = prepare(device, plan, profile, workspace, out, err);
-    const bool dots = plan->program->profile == GM_PROFILE_INT8 && device->int8 == GM_INT8_DOTS;
+    const bool dots = gm_profile_is_int8(plan->program->profile) && device->int8 == GM_INT8_DOTS;
     if (status != GM_UNSUPPORTED || dots || d->kind_is_forced || d->tuning.kind == GM_TUNING_PLAIN)
         return status;
     d->tuning.kind = GM_TUNING_PLAIN;

@@ -5,7 +5,7 @@
 
 /* How many times as long as f32 a tensor profile takes on a device that emulates it. */
 enum { EMULATION_CPU = 16, EMULATION_GPU = 40 };
-/* Without VNNI, a CPU takes this many times as long for a counted int8/1 operation as for f32. */
+/* Without VNNI, a CPU takes this many times as long for a counted int8 operation as for f32. */
 enum { INT8_CPU = 2 };
 /* A device at least this fast is taken to be a GPU. */
 static const uint64_t GPU_FLOPS_PER_S = UINT64_C(2000000000000);
@@ -29,8 +29,8 @@ static uint64_t tensor_core_rate(const struct gm_broker_slot *slot,
 
 uint64_t *gm_broker_shown(struct gm_broker_worker *worker, uint32_t slot, enum gm_profile profile)
 {
-    static_assert(GM_PROFILE_END == GM_PROFILE_COUNT + 5, "two versions of two, and int8/1");
-    if (profile == GM_PROFILE_INT8)
+    static_assert(GM_PROFILE_END == GM_PROFILE_COUNT + 6, "two versions of three");
+    if (gm_profile_is_int8(profile))
         return &worker->int8_flops_per_s[slot];
     if (profile < GM_PROFILE_COUNT)
         return &worker->flops_per_s[slot][profile];
@@ -51,7 +51,7 @@ uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_
                                    ? proven->flops_per_s
                                    : claimed;
     /* Four int8 operations count as one, which makes a GPU about as fast as in f32. */
-    if (profile == GM_PROFILE_INT8)
+    if (gm_profile_is_int8(profile))
         return f32_per_s / (f32_per_s < GPU_FLOPS_PER_S ? INT8_CPU : 1);
     if (!gm_profile_is_tensor(profile))
         return profile == GM_PROFILE_EXACT ? f32_per_s : claimed;
@@ -74,7 +74,7 @@ uint64_t gm_broker_rate(const struct gm_broker *broker, const struct gm_key_publ
         return shown;
     /* The claim is halved so that the first lease lasts even if the device multiplies int8 values
        in f32. */
-    if (profile == GM_PROFILE_INT8)
+    if (gm_profile_is_int8(profile))
         return claimed / 2;
     return shown == 0 || (claimed != 0 && claimed < shown) ? claimed : shown;
 }

@@ -67,7 +67,7 @@ static void device_print(const gradmill_record *all, const gradmill_record *devi
     if (tested)
         profiles_print(json_object_get(device->object, "profiles"));
     line_print("native", gradmill_record_text(device, "native"));
-    line_print("int8/1", gradmill_record_text(device, "int8"));
+    line_print("int8", gradmill_record_text(device, "int8"));
     line_print(tested ? "lacks" : "unusable", gradmill_record_text(device, "reason"));
     if (gradmill_record_number(device, "cpu_again") == 1)
         line_print("note", "the same hardware as device cpu: used only when named");

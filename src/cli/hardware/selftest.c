@@ -375,7 +375,7 @@ static const struct gm_option selftest_options[] = {
      NULL},
     {"--backend", "NAME", "test only the devices of this backend", NULL},
     {"--profile", "NAME",
-     "the profile to test: exact-f32/1, fast/1 (which must then be offered), int8/1, or a tensor "
+     "the profile to test: exact-f32/1, fast/1 (which must then be offered), int8/2, or a tensor "
      "profile such as tensor24/2 (default: exact-f32/1, and fast/1 where it is offered)",
      NULL},
     {"--quick", NULL, "the short test, a few seconds on a CPU; this is the default", NULL},

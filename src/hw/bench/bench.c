@@ -87,12 +87,13 @@ static enum gm_status figures_bench(struct gm_bench_state *state, struct gm_erro
     const enum gm_profile order[] = {
         GM_PROFILE_EXACT,    GM_PROFILE_FAST,     gm_lora_profile(device), GM_PROFILE_INT8,
         GM_PROFILE_TENSOR25, GM_PROFILE_TENSOR24, GM_PROFILE_TENSOR25_1,   GM_PROFILE_TENSOR24_1};
-    _Static_assert(sizeof order / sizeof *order == GM_PROFILE_END + 1, "every profile is measured");
+    /* One profile stands there twice, and int8/2 has the matmuls of int8/1. */
+    _Static_assert(sizeof order / sizeof *order == GM_PROFILE_END, "every profile is measured");
     uint32_t done = 0;
     state->out->figures.count = 0;
     memset(state->flops_per_s, 0, sizeof state->flops_per_s);
     GM_TRY(gm_bench_moves(state, err));
-    for (int i = 0; i <= GM_PROFILE_END; i++) {
+    for (int i = 0; i < GM_PROFILE_END; i++) {
         if (!device->profiles[gm_profile_offer(order[i])] || (done >> order[i] & 1) != 0)
             continue;
         GM_TRY(profile_bench(state, order[i], done == 0, err));

@@ -329,7 +329,7 @@ static struct gm_exported_outputs outputs_find(struct build *b)
 static struct gm_exported_outputs graph_add(struct build *b, struct gm_exported_field *noted)
 {
     const struct gm_exported *graph = b->graph;
-    /* Pass constants through a reshape, since int8/1 would quantize frozen inputs that a matmul
+    /* Pass constants through a reshape, since int8 would quantize frozen inputs that a matmul
        reads directly. */
     for (uint32_t i = graph->tensor_count - graph->constant_count; i < graph->tensor_count; i++) {
         const struct gm_tensor_desc *desc = &graph->tensors[i].desc;

@@ -138,6 +138,9 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
         OBJECT(train, false),
         OBJECT(verify, false),
         OBJECT(objective, false),
+        {.name = "f32_forward",
+         .kind = GM_FIELD_BOOL,
+         .offset = offsetof(struct parts, given.f32_forward)},
         {.name = "precision",
          .kind = GM_FIELD_CHOICE,
          .offset = offsetof(struct parts, given.precision),
@@ -153,7 +156,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     job->train.update.optimizer =
         (struct gm_optimizer_config){.beta1 = 0.9, .beta2 = 0.999, .eps = 1e-8};
     job->verify = (struct gm_job_verify){.replay = 0.05, .replicate = 0.01};
-    struct parts parts = {.given = {GM_JOB_PRECISION_ABSENT, GM_PROFILE_EXACT, NULL}};
+    struct parts parts = {.given = {GM_JOB_PRECISION_ABSENT, GM_PROFILE_EXACT, NULL, false}};
     GM_TRY(gm_job_rules_add(&job->source, job->doc, err));
     GM_TRY(gm_job_precision_check(job->doc, err));
     GM_TRY(gm_job_hints_check(job->doc, err));
@@ -183,7 +186,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
         return gm_json_fail(job->doc, "train", GM_INVALID, err, "is missing");
     GM_TRY(gm_job_data_parse(job, parts.data, err));
     if (job->data.kind != GM_DATA_ARRAYS || job->model.weights == NULL) /* else see fit_check */
-        GM_TRY(gm_job_int8_check(job, err));
+        GM_TRY(gm_job_int8_choose(job, err));
     if (job->objective == GM_OBJECTIVE_DPO && job->data.kind != GM_DATA_TEXT)
         return gm_json_fail(job->doc, "objective", GM_INVALID, err,
                             "DPO needs preference pairs, as data of the kind \"text\"");
@@ -265,7 +268,7 @@ char *gm_job_start_path(const struct gm_job *job)
     return job->model.weights != NULL ? gm_job_path(job, job->model.weights) : NULL;
 }
 
-static enum gm_status exported_check(const struct gm_job *job, const struct gm_exported *graph,
+static enum gm_status exported_check(struct gm_job *job, const struct gm_exported *graph,
                                      struct gm_error *err)
 {
     if (job->model.base != NULL)
@@ -279,10 +282,10 @@ static enum gm_status exported_check(const struct gm_job *job, const struct gm_e
         return gm_json_fail(job->doc, "data.kind", GM_UNSUPPORTED, err,
                             "a federated job cannot train a loss that couples samples, because a "
                             "site runs one record at a time");
-    return graph->frozen.param_count > graph->constant_count ? GM_OK : gm_job_int8_check(job, err);
+    return graph->frozen.param_count > graph->constant_count ? GM_OK : gm_job_int8_choose(job, err);
 }
 
-static enum gm_status fit_check(const struct gm_job *job, const struct gm_model *model,
+static enum gm_status fit_check(struct gm_job *job, const struct gm_model *model,
                                 struct gm_error *err)
 {
     static const char *const kinds[] = {"bytes", "tokens", "arrays", "text", "private"};
@@ -290,7 +293,7 @@ static enum gm_status fit_check(const struct gm_job *job, const struct gm_model 
     const bool at_sites = job->data.kind == GM_DATA_PRIVATE;
     const bool arrays = job->data.kind == GM_DATA_ARRAYS || (at_sites && !model->tokens);
     if (gm_exported_of(model) == NULL) /* An exported model can have frozen weights of its own. */
-        GM_TRY(gm_job_int8_check(job, err));
+        GM_TRY(gm_job_int8_choose(job, err));
     if (at_sites && model->tokens && job->model.base == NULL)
         return gm_json_fail(job->doc, "data.kind", GM_INVALID, err,
                             "sites with texts need \"base\" in \"model\": a published model, whose "

@@ -118,6 +118,7 @@ struct gm_job {
     double beta; /* of DPO */
     struct gm_job_grpo grpo;
     enum gm_profile profile;
+    bool f32_forward; /* Under int8/2, only the backward pass multiplies codes. */
     /* Shards from this one on are computed under `second_profile`, those before it under `profile`.
        0: all under `profile`. */
     uint64_t second_first;

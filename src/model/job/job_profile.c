@@ -71,19 +71,24 @@ enum gm_status gm_job_profile_parse(struct gm_job *job, const struct gm_job_prof
     job->profile = given->precision == GM_JOB_PRECISION_ABSENT
                        ? given->profile
                        : precisions[given->precision].profile;
+    job->f32_forward = given->f32_forward;
+    if (job->f32_forward && (given->shares != NULL || (job->profile != GM_PROFILE_INT8_2 &&
+                                                       job->profile != GM_PROFILE_EXACT)))
+        return gm_json_fail(job->doc, "f32_forward", GM_INVALID, err,
+                            "needs \"profile\": \"int8/2\"");
     return given->shares == NULL ? GM_OK : profile_shares_parse(job, given->shares, train, err);
 }
 
-enum gm_status gm_job_int8_check(const struct gm_job *job, struct gm_error *err)
+enum gm_status gm_job_int8_choose(struct gm_job *job, struct gm_error *err)
 {
     if (job->profile != GM_PROFILE_INT8 || job->adapter.wanted)
         return GM_OK;
-    return gm_json_fail(
-        job->doc, json_object_get(job->doc->root, "precision") != NULL ? "precision" : "profile",
-        GM_INVALID, err,
-        "int8 is for the matmuls with a frozen base, and this job trains all weights: %s",
-        job->model.base != NULL ? "add \"adapter\": {} to train LoRA, or leave this out"
-                                : "leave this out");
+    job->profile = GM_PROFILE_INT8_2;
+    if (json_object_get(job->doc->root, "precision") != NULL)
+        return GM_OK;
+    return gm_json_fail(job->doc, "profile", GM_INVALID, err,
+                        "int8/1 is for the matmuls with a frozen base, and this job trains all "
+                        "weights: write \"int8/2\"");
 }
 
 static bool is_text(const json_t *value, const char *text)

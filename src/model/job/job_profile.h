@@ -14,13 +14,15 @@ struct gm_job_profile {
     enum gm_profile profile;
     /* "profile" may instead be this object, which divides the shards among several profiles. */
     const json_t *shares;
+    bool f32_forward;
 };
 
 /* Refuses a precision that is written in the way of other trainers, and says what to write
    instead. */
 enum gm_status gm_job_precision_check(const struct gm_json *doc, struct gm_error *err) GM_MUST_USE;
-/* Refuses int8 for a job without frozen weights. Call it after the adapter is parsed. */
-enum gm_status gm_job_int8_check(const struct gm_job *job, struct gm_error *err) GM_MUST_USE;
+/* Without frozen weights, int8/1 would change nothing. The precision "int8" then means int8/2, and
+   the profile is refused. Call it after the adapter is parsed. */
+enum gm_status gm_job_int8_choose(struct gm_job *job, struct gm_error *err) GM_MUST_USE;
 /* Finds the arithmetic profile that "f32", "bf16" or "int8" stands for. */
 bool gm_precision_find(const char *name, enum gm_profile *out);
 /* Sets the job's arithmetic profiles. If the file divides the shards among profiles, it also sets

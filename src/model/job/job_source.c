@@ -66,6 +66,15 @@ static enum gm_status setting_apply(struct gm_json *doc, const char *setting, st
     return GM_OK;
 }
 
+/* "precision" and "profile" both give the job's arithmetic, so the one that is set replaces the
+   file's other. */
+static void arithmetic_replace(struct gm_json *doc)
+{
+    const bool precision = json_object_get(doc->set, "precision") != NULL;
+    if (precision != (json_object_get(doc->set, "profile") != NULL))
+        (void)json_object_del(doc->root, precision ? "profile" : "precision");
+}
+
 enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_json **out,
                                   struct gm_error *err)
 {
@@ -78,6 +87,7 @@ enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_
     enum gm_status status = GM_OK;
     for (size_t i = 0; i < source->setting_count && status == GM_OK; i++)
         status = setting_apply(*out, source->settings[i], err);
+    arithmetic_replace(*out);
     if (status == GM_OK)
         status = gm_job_paths_import(*out, err);
     if (status != GM_OK) {

@@ -132,6 +132,16 @@ static enum gm_status reductions_make(struct gm_composed *out, struct gm_error *
     return GM_OK;
 }
 
+void gm_composed_profile_set(const struct gm_composed *composed, struct gm_program *program,
+                             enum gm_profile profile)
+{
+    for (uint32_t i = 0; i < program->input_count; i++)
+        program->inputs[i].f32_forward =
+            composed->job->f32_forward ||
+            gm_sink_mlps_hold(&composed->sinks, program->inputs[i].name);
+    gm_program_profile_set(program, profile);
+}
+
 enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
                                         enum gm_loss_outputs outputs, uint64_t samples,
                                         enum gm_profile profile, struct gm_program **out,
@@ -154,7 +164,7 @@ enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
     else
         GM_TRY(gm_train_loss_program(composed->model, pairs, outputs, samples, job->train.seq, out,
                                      err));
-    gm_program_profile_set(*out, profile);
+    gm_composed_profile_set(composed, *out, profile);
     return GM_OK;
 }
 
@@ -452,6 +462,7 @@ static enum gm_status compose_like(struct gm_job_source source, enum gm_compose_
                                 .split = like->split,
                                 .prompts = like->prompts,
                                 .documents = like->documents,
+                                .sinks = like->sinks,
                                 .upgrade_gain = like->upgrade_gain};
     if (out->prompts != NULL)
         out->prompts->holds++;
@@ -483,9 +494,9 @@ enum gm_status gm_compose_variant(const char *job_path, const struct gm_composed
 }
 
 enum gm_status gm_compose_again(const struct gm_job_source *source, const struct gm_composed *like,
-                                struct gm_composed *out, struct gm_error *err)
+                                bool repacks, struct gm_composed *out, struct gm_error *err)
 {
-    return compose_like(*source, GM_COMPOSE_OUTLINE, like, true, &(struct gm_compose_changes){0},
+    return compose_like(*source, GM_COMPOSE_OUTLINE, like, repacks, &(struct gm_compose_changes){0},
                         out, err);
 }
 

@@ -10,6 +10,7 @@
 #include "model/base_manifest.h"
 #include "model/fingerprint.h"
 #include "model/job/job_file.h"
+#include "model/sink_mlps.h"
 #include "model/weights.h"
 
 enum { GM_SHOWN_SEQUENCES = 4 };
@@ -61,6 +62,7 @@ struct gm_composed {
     char base_fingerprint[GM_FINGERPRINT_CHARS];
     /* Unless its status is GM_OK, the job is a draft that would be refused for this reason. */
     struct gm_error cannot_stop;
+    struct gm_sink_mlps sinks; /* They are looked for only under int8/2. */
     bool had_twins; /* Without `job`, this was saved from a broker at which it had twins. */
 };
 
@@ -72,6 +74,10 @@ enum gm_compose_aim {
        missing, from the config. */
     GM_COMPOSE_OUTLINE,
 };
+
+/* Gives a program of the job's model a profile, and says which forward products stay in f32. */
+void gm_composed_profile_set(const struct gm_composed *composed, struct gm_program *program,
+                             enum gm_profile profile);
 
 /* On success gm_composed_fini; on failure nothing is held. */
 enum gm_status gm_compose(const char *job_path, enum gm_compose_aim aim,
@@ -101,9 +107,10 @@ enum gm_status gm_compose_variant(const char *job_path, const struct gm_composed
 
 /* An outline of a job that reads the same records in the same way as `like`, whose tokens it
    shares. Only a job whose data is `batched` may have another "seq", and no larger one than the
-   first job. */
+   first job. Unless it `repacks`, it also has the same steps. */
 enum gm_status gm_compose_again(const struct gm_job_source *source, const struct gm_composed *like,
-                                struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
+                                bool repacks, struct gm_composed *out,
+                                struct gm_error *err) GM_MUST_USE;
 /* The size of one of the job's blobs, or of the data that it stands for in a plan. */
 uint64_t gm_composed_blob_bytes(const struct gm_composed *composed, const struct gm_hash *root);
 

@@ -144,7 +144,7 @@ static bool trains_base_copies(const struct gm_model *model)
    which rounding to a coarser grid removes. */
 static void tuned_base_rounding_warn(struct gm_job *job)
 {
-    const bool int8 = job->profile == GM_PROFILE_INT8;
+    const bool int8 = gm_profile_is_int8(job->profile) && !job->f32_forward;
     if (job->base != NULL &&
         (job->model.quantize != NULL || int8 || gm_profile_is_tensor(job->profile)) &&
         gm_model_card_says(job->base, GM_CARD_TUNED))
@@ -171,6 +171,16 @@ static enum gm_status base_inspect(struct gm_composed *out, const struct gm_weig
     return gm_untrained_rows_check(out, base, err);
 }
 
+/* `pretrained` is NULL for new weights, and for an outline whose weights are not at hand. */
+static enum gm_status sinks_find(struct gm_composed *out, const struct gm_weights *pretrained,
+                                 struct gm_error *err)
+{
+    if (out->job->profile != GM_PROFILE_INT8_2 || out->job->f32_forward || out->sinks.known ||
+        pretrained == NULL || !out->model->tokens)
+        return GM_OK;
+    return gm_sink_mlps_find(pretrained, &out->sinks, err);
+}
+
 /* Imports the frozen and the initial weights. Under an exact profile, frozen weights keep their
    published types; the libraries that other profiles call need f32. The caller closes both
    files. */
@@ -192,6 +202,7 @@ static enum gm_status weights_import(struct gm_composed *out, enum gm_compose_ai
         GM_TRY(gm_adapter_frozen_check(*given, *frozen, err));
     if (*frozen != NULL)
         GM_TRY(base_inspect(out, *frozen, err));
+    GM_TRY(sinks_find(out, base != NULL ? *frozen : *given, err));
     if (*frozen != NULL)
         gm_weights_keep_types(*frozen, base, f32);
     else if (base != NULL)

@@ -429,7 +429,7 @@ static void old_profile_tell(const struct gm_recipe *recipe, const struct tellin
 
 #define EMULATION "which takes a GPU 25 to 60 times as long as f32, and a CPU 5 to 9 times"
 
-void gm_composed_emulation_warn(const struct gm_recipe *recipe, bool adapter,
+void gm_composed_emulation_warn(const struct gm_recipe *recipe, bool samples,
                                 enum gm_profile native, const char *devices,
                                 void (*tell)(void *ctx, const char *line), void *ctx)
 {
@@ -439,9 +439,8 @@ void gm_composed_emulation_warn(const struct gm_recipe *recipe, bool adapter,
         recipe->second_first != 0)
         return;
     const char *int8 =
-        adapter && !recipe->fed
-            ? "; the experimental \"precision\": \"int8\" needs no emulation on any device"
-            : "";
+        !samples ? "; the experimental \"profile\": \"int8/2\" needs no emulation on any device"
+                 : "";
     if (gm_profile_is_tensor(native))
         say(&to, "%.100s would emulate %s, " EMULATION ": \"profile\": \"%s\" is native there%s",
             devices, gm_profile_name(latest), gm_profile_name(native), int8);
@@ -466,6 +465,15 @@ static void exported_model_describe(const struct gm_composed *composed,
         say(to, "unlike in PyTorch: %s", json_string_value(json_array_get(graph->notes, i)));
 }
 
+static void sinks_describe(const struct gm_sink_mlps *sinks, const struct telling *to)
+{
+    char names[LINE_SIZE] = "";
+    for (uint32_t i = 0; i < sinks->count; i++)
+        gm_text_append(names, sizeof names, " %s*", sinks->names[i]);
+    if (sinks->count > 0)
+        say(to, "int8: because of massive activations, the forward pass is f32 in%s", names);
+}
+
 static void job_describe(const struct gm_composed *composed, struct telling to, struct telling warn)
 {
     static const char *const schedules[] = {"constant", "linear decay", "cosine decay"};
@@ -483,6 +491,7 @@ static void job_describe(const struct gm_composed *composed, struct telling to, 
             gm_profile_name(recipe->profile), recipe->shard_count - recipe->second_first,
             gm_profile_name(recipe->second_profile));
     old_profile_tell(recipe, &to);
+    sinks_describe(&composed->sinks, &to);
     if (composed->prompts != NULL)
         prompts_describe(composed, &to);
     else if (composed->job->data.kind == GM_DATA_TEXT)

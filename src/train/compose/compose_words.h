@@ -16,8 +16,9 @@ void gm_composed_warn(const struct gm_composed *composed, void (*say)(void *ctx,
 void gm_composed_describe_marked(const struct gm_composed *composed,
                                  void (*say)(void *ctx, const char *line), void *ctx);
 /* Reports one line if `devices` (a name or a count) would have to emulate the tensor cores of the
-   job's profile. `native` is the profile of their own tensor cores, or else the exact profile. */
-void gm_composed_emulation_warn(const struct gm_recipe *recipe, bool adapter,
+   job's profile. `native` is the profile of their own tensor cores, or else the exact profile.
+   `samples` says that the job samples answers, which it cannot in int8. */
+void gm_composed_emulation_warn(const struct gm_recipe *recipe, bool samples,
                                 enum gm_profile native, const char *devices,
                                 void (*say)(void *ctx, const char *line), void *ctx);
 

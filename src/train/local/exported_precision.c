@@ -94,7 +94,7 @@ static enum gm_status errors_measure(struct gm_exported_run *run, float *values,
     }
     if (!c->of_whole)
         return GM_OK;
-    gm_program_profile_set(run->program, c->profile);
+    gm_composed_profile_set(run->composed, run->program, c->profile);
     return error_measure(run, values, &c->whole_error, err);
 }
 
@@ -137,7 +137,7 @@ enum gm_status gm_exported_precision_check(const struct gm_composed *composed, s
     if (graph == NULL || !rounds || !has_weights(job))
         return GM_OK;
     /* Under the profile fast/1 a GPU also rounds to bf16, so a tensor-core profile stands in for
-       it. The profile int8/1 does not round constants. */
+       it. The int8 profiles do not round constants. */
     struct comparison c = {.profile = job->profile == GM_PROFILE_FAST ? GM_PROFILE_TENSOR24
                                                                       : job->profile};
     const uint64_t samples = gm_u64_min(SAMPLES, job->train.batch / job->train.shards);

@@ -4,7 +4,6 @@
 #include <math.h>
 #include <stdarg.h>
 
-#include "base/scratch.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "base/warnings.h"
@@ -110,8 +109,8 @@ void gm_dry_run_events_send(struct gm_call *call, const struct gm_composed *comp
     if (memory->fits && memory->parks)
         line_printf(&to,
                     "to save memory, the outer optimizer's state waits on the disk during a round");
-    gm_composed_emulation_warn(recipe, composed->model->base != NULL && composed->prompts == NULL,
-                               device->native, info.name, notes.tell, notes.ctx);
+    gm_composed_emulation_warn(recipe, composed->prompts != NULL, device->native, info.name,
+                               notes.tell, notes.ctx);
     json_decref(to.warnings);
 }
 
@@ -340,29 +339,6 @@ enum gm_status gm_dry_run_report(struct gm_call *call, const char *job_path,
                : gm_local_refuse_too_large(job_path, composed, device, &placed->memory, err);
 }
 
-enum gm_status gm_job_outline_visit(struct gm_call *call, const struct gm_job_source *job,
-                                    gm_outline_fn *use, void *ctx, struct gm_error *err)
-{
-    char *scratch;
-    struct gm_blob_store *store = NULL;
-    struct gm_composed composed;
-    struct gm_job_source source = *job;
-    source.has_rewards = source.lengths_only = true;
-    GM_TRY(gm_scratch_make(&scratch, err));
-    enum gm_status status = gm_blob_store_open(scratch, 0, &store, err);
-    if (status == GM_OK) {
-        gm_blob_store_cancel_on(store, call->cancelled);
-        status = gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, &composed, err);
-    }
-    if (status == GM_OK) {
-        status = use(ctx, &composed, err);
-        gm_composed_fini(&composed);
-    }
-    gm_blob_store_close(store);
-    gm_scratch_remove(scratch);
-    return status;
-}
-
 static enum gm_status outline_report(void *call, const struct gm_composed *composed,
                                      struct gm_error *err)
 {
@@ -380,11 +356,11 @@ static enum gm_status outline_report(void *call, const struct gm_composed *compo
 }
 
 enum gm_status gm_dry_run(struct gm_call *call, const struct gm_job_source *job,
-                          struct gm_error *err)
+                          struct gm_outlines *outlines, struct gm_error *err)
 {
     struct gm_job_source source = *job;
     if ((gm_args_has(&call->args, "--resume") || gm_deadline_is_given(&call->args)) &&
         gm_args_has(&call->args, "--out"))
         source.rules = gm_resume_rules_find(gm_args_value(&call->args, "--out"));
-    return gm_job_outline_visit(call, &source, outline_report, call, err);
+    return gm_job_outline_visit(call, &source, outlines, outline_report, call, err);
 }

@@ -4,6 +4,7 @@
 
 #include "call/context.h"
 #include "train/local/placement.h"
+#include "train/run/outline.h"
 
 /* Sends "log" events about the job's data, model, device and memory. Their field "line" is the
    sentence as the command line shows it. */
@@ -16,17 +17,9 @@ enum gm_status gm_dry_run_report(struct gm_call *call, const char *job_path,
                                  const struct gm_composed *composed, const struct gm_placed *placed,
                                  json_t **out, struct gm_error *err) GM_MUST_USE;
 
-/* gm_job_outline_visit composes the job without reading its weights, and passes that outline to
-   this callback. The outline is valid only during the call. */
-typedef enum gm_status gm_outline_fn(void *ctx, const struct gm_composed *composed,
-                                     struct gm_error *err);
-enum gm_status gm_job_outline_visit(struct gm_call *call, const struct gm_job_source *job,
-                                    gm_outline_fn *use, void *ctx,
-                                    struct gm_error *err) GM_MUST_USE;
-
 /* Runs a dry run with the options of training. If the job does not fit the device, it returns
-   GM_LIMIT, and still sets the call's result. */
+   GM_LIMIT, and still sets the call's result. `outlines` is as for gm_job_outline_visit. */
 enum gm_status gm_dry_run(struct gm_call *call, const struct gm_job_source *job,
-                          struct gm_error *err) GM_MUST_USE;
+                          struct gm_outlines *outlines, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -19,7 +19,7 @@ MODELS = {
     "lfm2": {"model_type": "lfm2", "vocab_size": 65536, "hidden_size": 2048, "intermediate_size": 10752, "block_auto_adjust_ff_dim": False,
              "num_hidden_layers": 30, "num_attention_heads": 32, "full_attn_idxs": [2, 5, 9, 13, 17, 21, 24, 27]},
 }
-PROFILES = {"f32": "exact-f32/1", "bf16": "tensor24/2", "int8": "int8/1"}
+PROFILES = {"f32": "exact-f32/1", "bf16": "tensor24/2", "int8": "int8/2"}
 FREE_MIB = {4: 3700, 6: 5700, 8: 7700, 12: 11700, 16: 14900, 24: 23800}
 EVAL_EVERY = 4
 

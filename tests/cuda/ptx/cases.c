@@ -39,7 +39,7 @@ static const struct pass {
     bool products_only, one_unit, warpgroups;
     bool every_case; /* interprets all cases, regardless of the budgets */
 } PASSES[] = {
-    {GM_PROFILE_INT8, OPERATIONS, .skip = 2},
+    {GM_PROFILE_INT8_2, OPERATIONS, .skip = 2},
     {NATIVE, OPERATIONS, .only = "matmul", .one_unit = true, .warpgroups = true},
     {GM_PROFILE_TENSOR24, OPERATIONS | DECODING, .skip = 99, .level = "plain"},
     {NATIVE, OPERATIONS, .skip = 2},

@@ -213,7 +213,8 @@ def test_attention_by_hand_learns_in_a_lower_precision(precision):
     for block in model.blocks:
         block[1].requires_grad_(False)
     job = gradmill.export(model, sequences(32), loss=loss, out="job", precision=precision)
-    assert json.loads(job.read_text())["precision"] == precision
+    written = {"bf16": ("precision", "bf16"), "int8": ("profile", "int8/2")}[precision]
+    assert written in json.loads(job.read_text()).items()
     settings = {"steps": 20, "batch": 8, "lr": 0.03}
     rounded = losses(gradmill.train(job, out="rounded", **settings))
     exact = losses(gradmill.train(job, out="exact", precision="f32", **settings))

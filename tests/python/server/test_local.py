@@ -158,10 +158,8 @@ def test_a_request_cannot_name_a_path(server, base):
         server.create(hyperparameters={"max_seq_length": 64})
     with refused(400, "lora_dropout"):
         server.create(hyperparameters={"lora_dropout": 0.1})
-    with refused(400, "needs lora"):
-        server.create(
-            hyperparameters={"lora": False}, extra_body={"gradmill": {"precision": "int8"}}
-        )
+    with refused(400, "need it to be true"):
+        server.create(hyperparameters={"lora": False}, extra_body={"gradmill": {"quantize": "q8"}})
 
 
 def test_only_the_health_check_needs_no_key(server):

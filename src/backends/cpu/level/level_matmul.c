@@ -249,7 +249,8 @@ size_t GM_LEVEL(gm_cpu_matmul_scratch)(const struct gm_cpu_call *call)
     size_t area_bytes = 0;
     if (call->node->int8)
         return gm_int8_workspace_bytes(gm_int8_kernels_get(call->ops->level),
-                                       gm_pool_thread_count(call->pool), &gemm);
+                                       gm_pool_thread_count(call->pool), &gemm,
+                                       gm_node_has_short_segments(call->node));
     if (is_turned(&batch)) {
         gemm = turned_of(&gemm, NULL);
         area_bytes = gemm.m * gemm.c_row_stride * sizeof(float);
@@ -268,7 +269,7 @@ void GM_LEVEL(gm_cpu_matmul_run)(const struct gm_cpu_call *call)
         batch.first.finished = call->finished;
         batch.first.finished_ctx = call->finished_ctx;
         gm_int8_run(gm_int8_kernels_get(call->ops->level), call->gemm, call->pool, call->scratch,
-                    &batch.first);
+                    &batch.first, gm_node_has_short_segments(call->node));
         return;
     }
     if (is_turned(&batch)) {

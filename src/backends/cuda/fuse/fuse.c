@@ -16,6 +16,7 @@ enum {
     OPERAND_FIRST,
     OPERAND_COUNT
 };
+enum { CODES_TURNED = 6 };
 
 /* The kernels that can take on extra work for their result, which is argument `y`. Argument y + 1
    receives a bf16 or int8 copy of the result. If the kernel `adds`, argument y - 1 is a tensor to
@@ -80,7 +81,7 @@ static void norm_kernel_replace(struct work *w, uint32_t s)
     }
 }
 
-/* In an int8/1 program, switches an f32 matmul with a wide result and a short K to the kernel of
+/* In an int8 program, switches an f32 matmul with a wide result and a short K to the kernel of
    tensor_thin.cu. */
 static void thin_matmul_replace(struct work *w, uint32_t s)
 {
@@ -226,7 +227,9 @@ static bool is_plain_copy(const struct work *w, uint32_t s)
     const enum gm_op op = w->program->nodes[step->node].op;
     /* Weights are excluded, since they are program inputs and so not in the arena. */
     if (step->kernel == GM_KERNEL_int8_codes_tile)
-        return in_arena(w, args[OPERAND_X].number);
+        return in_arena(w, args[OPERAND_X].number) && args[CODES_TURNED].number == 0 &&
+               args[OPERAND_ROWS].number ==
+                   gm_tensor_rows(&w->program->values[args[OPERAND_X].number]);
     if (step->kernel != GM_KERNEL_tensor_operand || args[OPERAND_X].kind != GM_STEP_VALUE ||
         (op != GM_OP_MATMUL && op != GM_OP_ATTENTION && op != GM_OP_ATTENTION_GRAD))
         return false;

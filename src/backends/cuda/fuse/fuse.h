@@ -5,7 +5,7 @@
      itself.
    - A value gets one bf16 copy for all kernels that read it as bf16. The kernel that computes the
      value writes the copy, if it is a matmul, a norm or its gradient, attention, or elementwise.
-   - Under the profile int8/1, that copy is the quantized value. Norms, their gradients and
+   - Under an int8 profile, that copy is the quantized value. Norms, their gradients and
      elementwise kernels can write it.
    - Consecutive elementwise kernels run as one, which can also sum the columns of its result for a
      bias's gradient.
@@ -27,7 +27,7 @@
    number form * value_count + v. */
 enum gm_cuda_form {
     GM_CUDA_FORM_ITSELF,
-    GM_CUDA_FORM_COPY, /* a copy in bf16, or a quantized one under the profile int8/1 */
+    GM_CUDA_FORM_COPY, /* a copy in bf16, or a quantized one under an int8 profile */
     GM_CUDA_FORM_SUMS, /* the column sums of each segment of rows */
     GM_CUDA_FORM_COUNT
 };

@@ -11,7 +11,7 @@ uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t val
     const uint64_t rows = gm_tensor_rows(desc), cols = gm_tensor_cols(desc);
     switch (value / program->value_count) {
     case GM_CUDA_FORM_COPY:
-        return sizeof(uint32_t) * (program->profile == GM_PROFILE_INT8
+        return sizeof(uint32_t) * (gm_profile_is_int8(program->profile)
                                        ? gm_lower_int8_operand_words(rows, cols)
                                        : rows * gm_lower_gpu_words(cols));
     case GM_CUDA_FORM_SUMS:

@@ -84,7 +84,7 @@ static inline uint64_t cols_of(const struct work *w, uint64_t value)
 
 static inline bool is_int8(const struct work *w)
 {
-    return w->program->profile == GM_PROFILE_INT8;
+    return gm_profile_is_int8(w->program->profile);
 }
 
 /* Whether a row of `cols` elements needs no padding as a packed bf16 operand. */

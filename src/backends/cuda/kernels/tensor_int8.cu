@@ -1,4 +1,4 @@
-/* This file holds the matmul of the profile int8/1 on tensor cores (prefix gm_ti_), for sm_75 and
+/* This file holds the matmul of the int8 profiles on tensor cores (prefix gm_ti_), for sm_75 and
    later. It computes y = a . b^T with the bits of the plain kernel gm_k_int8_matmul.
 
    Both operands arrive quantized in K blocks of 128 terms, with one f32 scale for each row and
@@ -13,12 +13,13 @@
 
    The integer sums are exact, so only the f32 arithmetic needs a fixed order. K blocks enter the
    accumulator in ascending order, as acc = fma(sum, scale_a * scale_b, acc). After each segment of
-   1,024 blocks the accumulator is added to y and restarts at +0. There is no split-K.
+   1,024 or 8 blocks the accumulator is added to y and restarts at +0. There is no split-K.
 
    The kernels share GM_TE_PRODUCT (tensor_product_tile.h) and the epilogue with the bf16 matmul.
    But the host (src/backend/lower/lower_int8.c) quantizes the weights b in slices, and launches one
-   thread block for each tile of a slice. So three parameters have other meanings here:
+   thread block for each tile of a slice. So four parameters have other meanings here:
    - `words` counts the 32-bit words of int8 values in a row.
+   - `flags` has the bits of kernels/num/int8.h.
    - `segments` is the number of columns of y in the slice, and so the number of rows of b.
    - `first` is the slice's first column in y. */
 #include "backends/cuda/kernels/tensor_product_end.h"
@@ -93,6 +94,7 @@ template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_ti_matmul(
 {
     __shared__ __align__(16) gm_ti_stages<WARP_TILE> stages;
     const gm_u32 columns = segments, blocks = words / GM_INT8_WORDS;
+    const gm_u32 segment = gm_int8_segment_blocks(flags);
     const struct gm_tile_place place =
         gm_tile_place(blockIdx.x, m, columns, 2 * WARP_TILE, 2 * WARP_TILE);
     /* Loads use `right`, which counts columns within the slice. The epilogue uses `tile.right`,
@@ -101,7 +103,7 @@ template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_ti_matmul(
                         right = {b, words, place.col, columns, 0};
     const gm_te_tile tile = {left,
                              {b, words, first + place.col, n, 0},
-                             {y, bias, addend, copy, hashes, m, n, (flags & GM_TE_BIAS) != 0},
+                             {y, bias, addend, copy, hashes, m, n, (flags & GM_INT8_BIAS) != 0},
                              0,
                              words};
     float acc[WARP_TILE / 16][WARP_TILE / 8][4] = {};
@@ -109,14 +111,14 @@ template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_ti_matmul(
     gm_ti_tile_load_async<WARP_TILE>(stages.a[0], left, 0);
     gm_ti_tile_load_async<WARP_TILE>(stages.b, right, 0);
     for (gm_u32 block = 0; block < blocks; block++) {
-        if (block > 0 && block % GM_DOT_SEGMENT == 0)
+        if (block > 0 && (block & (segment - 1)) == 0)
             gm_te_segment_end<WARP_TILE>(
                 acc, tile.out, gm_late(place.row + threadIdx.x / 64 * WARP_TILE),
                 gm_late(tile.right.first + threadIdx.x / 32 % 2 * WARP_TILE),
-                block == GM_DOT_SEGMENT);
+                block == segment);
         gm_ti_block_accumulate<WARP_TILE>(acc, stages, left, right, block);
     }
-    gm_te_epilogue<WARP_TILE, sizeof stages>(acc, tile, blocks <= GM_DOT_SEGMENT, stages.a[0]);
+    gm_te_epilogue<WARP_TILE, sizeof stages>(acc, tile, blocks <= segment, stages.a[0]);
 }
 
 /* Computes output tiles of 128 x 128, and can hash them for the result's Merkle tree. */

@@ -4,7 +4,7 @@
    tensor_warpgroups.cu, tensor_int8.cu and tensor_thin.cu alike.
 
    The fused epilogue must give the bits of separate operations. K is summed in segments of 1,024
-   terms (in int8, of 1,024 quantization blocks), and every element is finished in this order, with
+   terms (in int8, mostly of 1,024 blocks), and every element is finished in this order, with
    one f32 rounding for each addition:
 
        y = ((((+0 + segment 0) + segment 1) + ...) + bias) + addend
