@@ -57,15 +57,19 @@ static float magnitude_max(const float *weights, uint32_t count)
     return gm_bits_f32(most);
 }
 
-static bool nf4_encode(const float *weights, uint8_t *block)
+static bool nf4_encode(const float *restrict weights, uint8_t *restrict block)
 {
     const float scale = magnitude_max(weights, GM_NF4_BLOCK);
     const float inverse = 1.0f / (scale > 1e-38f ? scale : 1e-38f);
-    uint32_t codes[GM_NF4_BLOCK] = {0};
-    for (uint32_t code = 1; code < NF4_CODES; code++) {
-        const float midpoint = (gm_quant_nf4_value(code - 1) + gm_quant_nf4_value(code)) * 0.5f;
-        for (uint32_t i = 0; i < GM_NF4_BLOCK; i++)
-            codes[i] += weights[i] * inverse > midpoint;
+    uint32_t codes[GM_NF4_BLOCK];
+    for (uint32_t i = 0; i < GM_NF4_BLOCK; i++) {
+        uint32_t below = 0;
+        /* Unrolled, the midpoints are constants, and the outer loop runs in vector registers. */
+#pragma GCC unroll 16
+        for (uint32_t code = 1; code < NF4_CODES; code++)
+            below += weights[i] * inverse >
+                     (gm_quant_nf4_value(code - 1) + gm_quant_nf4_value(code)) * 0.5f;
+        codes[i] = below;
     }
     memcpy(block, &scale, sizeof scale);
     for (size_t i = 0; i < GM_NF4_BLOCK / 2; i++)
@@ -85,7 +89,7 @@ static uint16_t f16_from_f32(float x)
     return (uint16_t)((bits + 0xfffu + (bits >> 13 & 1u)) >> 13);
 }
 
-static bool q8_encode(const float *weights, uint8_t *block)
+static bool q8_encode(const float *restrict weights, uint8_t *restrict block)
 {
     const float scale = magnitude_max(weights, GM_Q8_BLOCK) / 127.0f;
     const uint16_t half = f16_from_f32(scale);

@@ -54,11 +54,25 @@ static float f32_from_f64(uint64_t bits)
     return (float)value; /* rounds to nearest even; too large becomes infinity */
 }
 
+/* Most published weights are bf16. Whole groups of a fixed size let compilers use vectors. */
+static size_t bf16_groups_widen(const uint8_t *restrict bytes, size_t count, float *restrict out)
+{
+    enum { GROUP = 16 };
+    for (size_t first = 0; first + GROUP <= count; first += GROUP) {
+        uint16_t halves[GROUP];
+        memcpy(halves, bytes + 2 * first, sizeof halves);
+        for (size_t i = 0; i < GROUP; i++)
+            out[first + i] = gm_bits_f32((uint32_t)halves[i] << 16);
+    }
+    return count - count % GROUP;
+}
+
 void gm_safetensors_to_f32(enum gm_safetensors_type type, const uint8_t *bytes, size_t count,
                            float *out)
 {
     assert(gm_safetensors_type_is_float(type));
-    for (size_t i = 0; i < count; i++) {
+    const size_t done = type == GM_SAFETENSORS_BF16 ? bf16_groups_widen(bytes, count, out) : 0;
+    for (size_t i = done; i < count; i++) {
         if (type == GM_SAFETENSORS_F32)
             out[i] = gm_bits_f32(gm_load_u32(bytes + 4 * i));
         else if (type == GM_SAFETENSORS_F64)
