@@ -22,7 +22,7 @@ def gguf_find(model_folder: str, kind: str) -> str:
     draft = folder / "draft.gguf"
     folder.mkdir(parents=True, exist_ok=True)
     if not whole.exists():
-        writer = ROOT / "bench/generate/write_gguf.py"
+        writer = ROOT / "bench/all/write_gguf.py"
         subprocess.run([sys.executable, writer, model_folder, draft], check=True)
         draft.rename(whole)
     if not wanted.exists():

@@ -50,7 +50,7 @@ struct gm_eval {
     struct gm_eval_counts counts;
     bool hidden; /* The answers are placeholders, as in a test split whose labels are secret. */
     struct gm_buf marks;        /* An array with a struct gm_eval_mark for each example. */
-    struct gm_wording *wording; /* NULL until an example of a model with a tokenizer is read. */
+    struct gm_wording *wording; /* NULL until an example is read. */
     uint64_t tokens_max;
     bool matches;
     struct gm_matching matching;

@@ -65,22 +65,10 @@ static uint64_t trained_tokens_hash(const struct gm_eval *eval, const struct gm_
 static enum gm_status example_wording_add(struct gm_eval *eval, const struct gm_example *example,
                                           struct gm_error *err)
 {
-    const struct gm_token_io *speech = eval->source.speech;
-    const struct gm_buf *ids =
-        example->sides[0] != NULL ? &example->sides[0]->ids : &example->prompt->tokens.ids;
-    struct gm_buf text;
-    if (speech->kind != GM_TOKEN_IO_WORDS)
-        return GM_OK;
     if (eval->wording == NULL && (eval->wording = gm_mem_new(1, sizeof *eval->wording)) == NULL)
         return gm_error_no_memory(err);
-    gm_buf_init(&text, SIZE_MAX);
-    gm_token_io_decode(speech, (const uint32_t *)(const void *)ids->data,
-                       ids->size_bytes / sizeof(uint32_t), &text);
-    const enum gm_status status = text.status == GM_OK ? GM_OK : gm_error_no_memory(err);
-    if (status == GM_OK)
-        gm_wording_add(eval->wording, gm_buf_view(&text));
-    gm_buf_fini(&text);
-    return status;
+    gm_wording_add(eval->wording, example->record);
+    return GM_OK;
 }
 
 enum gm_status gm_eval_example_hash_add(struct gm_eval *eval, const struct gm_example *example,

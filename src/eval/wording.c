@@ -2,9 +2,10 @@
 
 #include <string.h>
 
-/* A phrase is a run of this many ASCII letters and digits, whatever stands between them. Templates
-   and tokenizers change white space, punctuation, case and accents, and so leave most phrases
-   alone. */
+#include "data/text/text_record_fields.h"
+
+/* A phrase is a run of this many ASCII letters and digits, whatever stands between them. Texts with
+   equal tokens may differ in white space, case and accents, which leaves most phrases alone. */
 enum { PHRASE_CHARS = 16 };
 
 struct phrases {
@@ -31,18 +32,34 @@ static bool phrase_next(struct phrases *p, size_t *bit)
     return false;
 }
 
-void gm_wording_add(struct gm_wording *wording, struct gm_bytes text)
+static struct phrases phrases_of(const json_t *text)
 {
-    struct phrases phrases = {.rest = text};
+    return (struct phrases){
+        .rest = {(const uint8_t *)json_string_value(text), json_string_length(text)}};
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as the parser */
+static void strings_add(struct gm_wording *wording, json_t *value)
+{
+    struct phrases phrases = phrases_of(value);
     for (size_t bit; phrase_next(&phrases, &bit);)
         wording->bits[bit / 8] |= (uint8_t)(1 << bit % 8);
+    for (size_t i = 0; i < json_array_size(value); i++)
+        strings_add(wording, json_array_get(value, i));
+    for (void *at = json_object_iter(value); at != nullptr; at = json_object_iter_next(value, at))
+        strings_add(wording, json_object_iter_value(at));
+}
+
+void gm_wording_add(struct gm_wording *wording, json_t *record)
+{
+    wording->holds_all |= record == nullptr || json_object_get(record, "input_ids") != nullptr;
+    strings_add(wording, record);
 }
 
 /* One known phrase is enough, so a template may drop any part of a text but the whole. */
 static bool may_hold_text(const struct gm_wording *wording, const json_t *text)
 {
-    struct phrases phrases = {
-        .rest = {(const uint8_t *)json_string_value(text), json_string_length(text)}};
+    struct phrases phrases = phrases_of(text);
     for (size_t bit; phrase_next(&phrases, &bit);) {
         if ((wording->bits[bit / 8] >> bit % 8 & 1) != 0)
             return true;
@@ -66,10 +83,9 @@ static const json_t *question_of(const json_t *prompt)
 
 bool gm_wording_may_hold(const struct gm_wording *wording, const json_t *record)
 {
-    const json_t *messages = json_object_get(record, "messages");
-    const json_t *prompt = json_object_get(record, "prompt");
-    if ((messages != nullptr) == (prompt != nullptr) ||
-        json_object_get(record, "input_ids") != nullptr)
+    const char *field = gm_record_leading_field(record);
+    if (wording->holds_all || field == nullptr ||
+        (strcmp(field, "messages") != 0 && strcmp(field, "prompt") != 0))
         return true;
-    return may_hold_text(wording, question_of(messages != nullptr ? messages : prompt));
+    return may_hold_text(wording, question_of(json_object_get(record, field)));
 }

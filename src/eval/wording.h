@@ -12,11 +12,13 @@ enum { GM_WORDING_BITS_LOG2 = 24 };
 
 /* It begins as zeros. */
 struct gm_wording {
+    bool holds_all; /* An example has only tokens, whose wording is unknown. */
     uint8_t bits[1 << (GM_WORDING_BITS_LOG2 - 3)];
 };
 
-void gm_wording_add(struct gm_wording *wording, struct gm_bytes text);
-/* Returns false only if the record's prompt or user's messages are in none of the texts. */
+/* `record` is NULL for an example that has none. */
+void gm_wording_add(struct gm_wording *wording, json_t *record);
+/* Returns false only if the record's prompt or user's messages are in none of those records. */
 bool gm_wording_may_hold(const struct gm_wording *wording, const json_t *record);
 
 #endif

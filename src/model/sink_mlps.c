@@ -28,9 +28,10 @@ static float length_squared(const float *row, uint64_t count)
     return gm_sum_combine(lanes);
 }
 
-/* Multiplies each neuron's gain by its row's squared length. `rows` is scratch memory. */
+/* Multiplies each neuron's gain by its rows' squared lengths. A matrix that fuses the gate and the
+   up projection has two rows for each neuron. `rows` is scratch memory. */
 static enum gm_status gains_multiply(const struct gm_weights *weights, uint32_t index, float *rows,
-                                     float *gains, struct gm_error *err)
+                                     uint64_t neurons, float *gains, struct gm_error *err)
 {
     const uint64_t *dims = weights->model->params[index].desc.dims;
     for (uint64_t first = 0; first < dims[0]; first += ROWS_AT_ONCE) {
@@ -38,7 +39,7 @@ static enum gm_status gains_multiply(const struct gm_weights *weights, uint32_t 
         GM_TRY(gm_weight_read(&weights->params[index], GM_DTYPE_F32, first * dims[1],
                               count * dims[1], rows, err));
         for (uint64_t i = 0; i < count; i++)
-            gains[first + i] *= length_squared(rows + i * dims[1], dims[1]);
+            gains[(first + i) % neurons] *= length_squared(rows + i * dims[1], dims[1]);
     }
     return GM_OK;
 }
@@ -54,15 +55,16 @@ static int gains_compare(const void *left, const void *right)
 static enum gm_status mlp_inspect(const struct gm_weights *weights, uint32_t gate, uint32_t up,
                                   bool *is_sink, struct gm_error *err)
 {
-    const uint64_t *dims = weights->model->params[gate].desc.dims, neurons = dims[0];
+    const uint64_t *dims = weights->model->params[gate].desc.dims;
+    const uint64_t neurons = gate == up ? dims[0] / 2 : dims[0];
     float *gains = gm_mem_new(neurons + ROWS_AT_ONCE * dims[1], sizeof *gains);
     if (gains == nullptr)
         return gm_error_no_memory(err);
     for (uint64_t i = 0; i < neurons; i++)
         gains[i] = 1;
-    enum gm_status status = gains_multiply(weights, gate, gains + neurons, gains, err);
-    if (status == GM_OK)
-        status = gains_multiply(weights, up, gains + neurons, gains, err);
+    enum gm_status status = gains_multiply(weights, gate, gains + neurons, neurons, gains, err);
+    if (status == GM_OK && up != gate)
+        status = gains_multiply(weights, up, gains + neurons, neurons, gains, err);
     qsort(gains, neurons, sizeof *gains, gains_compare);
     *is_sink = gains[neurons - 1] > SINK_GAIN * gains[neurons / 2];
     gm_mem_free(gains);
@@ -70,19 +72,20 @@ static enum gm_status mlp_inspect(const struct gm_weights *weights, uint32_t gat
 }
 
 /* If parameter `gate` is the gate of a dense MLP, writes that MLP's name and returns the index of
-   its other input matrix. Otherwise returns UINT32_MAX. */
+   the matrix with its up projection. Otherwise returns UINT32_MAX. */
 static uint32_t up_find(const struct gm_model *model, uint32_t gate,
                         char name[static GM_PARAM_NAME_MAX + 1])
 {
-    static const char GATE[] = "gate_proj.weight";
+    static const char FUSED[] = "gate_up_proj.weight";
     const struct gm_param *param = &model->params[gate];
+    const char *end = gm_text_ends_with(param->name, FUSED) ? FUSED : "gate_proj.weight";
     char up_name[2 * GM_PARAM_NAME_MAX];
-    if (!gm_text_ends_with(param->name, GATE) || param->routed || param->desc.rank != 2)
+    if (!gm_text_ends_with(param->name, end) || param->routed || param->desc.rank != 2)
         return UINT32_MAX;
-    (void)snprintf(name, GM_PARAM_NAME_MAX + 1, "%.*s", (int)(strlen(param->name) - strlen(GATE)),
+    (void)snprintf(name, GM_PARAM_NAME_MAX + 1, "%.*s", (int)(strlen(param->name) - strlen(end)),
                    param->name);
     (void)snprintf(up_name, sizeof up_name, "%sup_proj.weight", name);
-    return gm_model_param_find(model, up_name);
+    return end == FUSED ? gate : gm_model_param_find(model, up_name);
 }
 
 enum gm_status gm_sink_mlps_find(const struct gm_weights *weights, struct gm_sink_mlps *out,

@@ -200,6 +200,9 @@ def long_questions_are_found_among_others_in_every_form():
         return {"messages": [tiny.said(*turn) for turn in turns]}
 
     forms = {"chats": chat, "prompts": lambda n: {"prompt": question(n), "completion": " Aye."}}
+    forms["marks"] = lambda n: {**forms["prompts"](n), "prompt": "<|spare|>".join(f"{n:040}")}
+    forms["unused"] = lambda n: {"prompt": next(other), "instruction": f"{n}?", "output": "Aye."}
+    other = (letter * 40 for letter in "z" * 50 + "y" * 8)
     for name, form in forms.items():
         settings = {"steps": 1, "batch": 2, "seq": 256}
         tiny.job([form(n) for n in range(50)], f"{name}.jsonl", version=3, train=settings)

@@ -38,6 +38,9 @@ def the_precision_keeps_its_profile_where_it_had_one():
     whole = train("adapter=null")["params"]
     assert whole == train("adapter=null", "profile=int8/2")["params"]
     assert whole != train("adapter=null", "precision=f32")["params"]
+    assert train("f32_forward=true")["profile"] == "int8/2"
+    tiny.job(version=3, profile="int8/2")
+    assert train("precision=int8")["profile"] == "int8/2"
 
 
 def an_f32_forward_pass_has_the_loss_of_f32_and_other_gradients():
@@ -70,6 +73,38 @@ def an_mlp_with_a_massive_neuron_runs_forward_in_f32():
     assert "massive" in said
 
 
+def a_fused_mlp_is_examined_too():
+    for base, is_named in ("base", False), ("sink", True):
+        shutil.copytree(base, fused := f"fused-{base}")
+        path = pathlib.Path(fused, "model.safetensors")
+        data = path.read_bytes()
+        (size,) = struct.unpack_from("<Q", data)
+        header, layer = json.loads(data[8 : 8 + size]), "model.layers.0."
+        for module, whole, parts in ("self_attn", "qkv", "qkv"), ("mlp", "gate_up", ("gate", "up")):
+            old = [header.pop(f"{layer}{module}.{part}_proj.weight") for part in parts]
+            header[f"{layer}{module}.{whole}_proj.weight"] = {
+                "dtype": "BF16",
+                "shape": [len(old) * tiny.WIDTH, tiny.WIDTH],
+                "data_offsets": [old[0]["data_offsets"][0], old[-1]["data_offsets"][1]],
+            }
+        text = json.dumps(header).encode()
+        path.write_bytes(struct.pack("<Q", len(text)) + text + data[8 + size :])
+        config = tiny.read(f"{base}/config.json") | {"model_type": "phi3", "pad_token_id": 0}
+        tiny.write(f"{fused}/config.json", config)
+        tiny.job(version=3, model={"base": fused}, profile="int8/2")
+        assert ("massive" in "".join(run("train", "job.json", "--dry-run"))) == is_named
+
+
+def a_model_that_is_too_narrow_is_warned_of():
+    tiny.WIDTH = 32
+    tiny.model("narrow")
+    tiny.WIDTH = 64
+    for base in "base", "narrow":
+        tiny.job(version=3, model={"base": base}, profile="int8/2")
+        said = " ".join("".join(run("train", "job.json", "--dry-run")).split())
+        assert ("has no effect" in said) == (base == "narrow")
+
+
 def init_writes_the_latest_profile():
     tiny.job(version=3)
     run("init", "base", "data.jsonl", "--set", "precision=int8", "--out", "made.json")
@@ -85,4 +120,6 @@ the_precision_keeps_its_profile_where_it_had_one()
 an_f32_forward_pass_has_the_loss_of_f32_and_other_gradients()
 dpo_begins_at_ln_2()
 an_mlp_with_a_massive_neuron_runs_forward_in_f32()
+a_fused_mlp_is_examined_too()
+a_model_that_is_too_narrow_is_warned_of()
 init_writes_the_latest_profile()

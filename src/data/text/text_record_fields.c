@@ -92,6 +92,19 @@ bool gm_record_is_raw_text(const json_t *record, uint32_t allowed, bool has_temp
     return has_field(record, "text") && !has_field(record, "prompt") && !answered;
 }
 
+const char *gm_record_leading_field(const json_t *record)
+{
+    const char *found = NULL;
+    for (size_t i = 0; i < FIELD_COUNT; i++) {
+        if (!fields[i].leads || !has_field(record, fields[i].name))
+            continue;
+        if (found != NULL)
+            return NULL;
+        found = fields[i].name;
+    }
+    return found;
+}
+
 const char *gm_record_column_name(const json_t *columns, const char *field)
 {
     const json_t *column = json_object_get(columns, field);

@@ -13,6 +13,9 @@ bool gm_record_has_answer(const json_t *record);
    its prompt, as in Stanford Alpaca, so the answer is learned instead if the model can read it. */
 bool gm_record_is_raw_text(const json_t *record, uint32_t allowed, bool has_template);
 
+/* Returns the field that gives the record its format, or NULL if it has none or several. */
+const char *gm_record_leading_field(const json_t *record);
+
 /* Returns the name that `field` has in the user's files, before "columns" renamed it. */
 const char *gm_record_column_name(const json_t *columns, const char *field);
 

@@ -72,6 +72,9 @@ enum gm_status gm_job_profile_parse(struct gm_job *job, const struct gm_job_prof
                        ? given->profile
                        : precisions[given->precision].profile;
     job->f32_forward = given->f32_forward;
+    if (job->f32_forward && job->profile == GM_PROFILE_INT8 &&
+        given->precision != GM_JOB_PRECISION_ABSENT)
+        job->profile = GM_PROFILE_INT8_2;
     if (job->f32_forward && (given->shares != NULL || (job->profile != GM_PROFILE_INT8_2 &&
                                                        job->profile != GM_PROFILE_EXACT)))
         return gm_json_fail(job->doc, "f32_forward", GM_INVALID, err,

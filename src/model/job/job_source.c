@@ -66,13 +66,20 @@ static enum gm_status setting_apply(struct gm_json *doc, const char *setting, st
     return GM_OK;
 }
 
+static bool field_is(const struct gm_json *doc, const char *name, const char *text)
+{
+    const char *value = json_string_value(json_object_get(doc->root, name));
+    return value != NULL && strcmp(value, text) == 0;
+}
+
 /* "precision" and "profile" both give the job's arithmetic, so the one that is set replaces the
-   file's other. */
+   file's other. The precision "int8" could mean the older profile, and so leaves int8/2 alone. */
 static void arithmetic_replace(struct gm_json *doc)
 {
     const bool precision = json_object_get(doc->set, "precision") != NULL;
+    const bool agree = field_is(doc, "precision", "int8") && field_is(doc, "profile", "int8/2");
     if (precision != (json_object_get(doc->set, "profile") != NULL))
-        (void)json_object_del(doc->root, precision ? "profile" : "precision");
+        (void)json_object_del(doc->root, precision && !agree ? "profile" : "precision");
 }
 
 enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_json **out,

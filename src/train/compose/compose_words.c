@@ -474,6 +474,18 @@ static void sinks_describe(const struct gm_sink_mlps *sinks, const struct tellin
         say(to, "int8: because of massive activations, the forward pass is f32 in%s", names);
 }
 
+static void unused_int8_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_program *program = composed->programs.gradient;
+    if (composed->recipe.profile != GM_PROFILE_INT8_2 || program == NULL)
+        return;
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        if (program->nodes[n].int8)
+            return;
+    }
+    say(to, "int8/2 has no effect, since no linear layer has over 32 inputs and outputs");
+}
+
 static void job_describe(const struct gm_composed *composed, struct telling to, struct telling warn)
 {
     static const char *const schedules[] = {"constant", "linear decay", "cosine decay"};
@@ -492,6 +504,7 @@ static void job_describe(const struct gm_composed *composed, struct telling to, 
             gm_profile_name(recipe->second_profile));
     old_profile_tell(recipe, &to);
     sinks_describe(&composed->sinks, &to);
+    unused_int8_warn(composed, &to);
     if (composed->prompts != NULL)
         prompts_describe(composed, &to);
     else if (composed->job->data.kind == GM_DATA_TEXT)

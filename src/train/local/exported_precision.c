@@ -155,8 +155,11 @@ enum gm_status gm_exported_precision_check(const struct gm_composed *composed, s
     if (!(c.whole_error <= ERROR_MAX))
         gm_warn(&job->warnings,
                 "%s changes the gradient of this model's first samples by %.0f %%, so it may learn "
-                "less than in f32; compare a short run in both",
-                gm_profile_name(job->profile), 100 * c.whole_error);
+                "less than in f32; compare a short run in both%s",
+                gm_profile_name(job->profile), 100 * c.whole_error,
+                gm_profile_is_int8(job->profile) && !job->f32_forward
+                    ? ", or add \"f32_forward\": true"
+                    : "");
     if (c.products_error <= ERROR_MAX)
         return GM_OK;
     return gm_json_fail(

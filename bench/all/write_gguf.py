@@ -1,6 +1,6 @@
 """Writes a bf16 Llama model with SmolLM's tokenizer as GGUF, for llama.cpp. Needs PyPI's gguf.
 
-    python bench/generate/write_gguf.py MODEL_FOLDER OUT.gguf
+    python bench/all/write_gguf.py MODEL_FOLDER OUT.gguf
 """
 import json
 import pathlib
