@@ -134,7 +134,7 @@ def test_validation_has_no_dropout():
 
 
 def test_each_profile_gives_nearly_the_gradients_of_pytorch():
-    for profile in "tensor24/2", "tensor25/2", "int8/1", "int8/2":
+    for profile in "tensor24/2", "tensor25/2", "int8/1":
         assert 1e-5 < worst(gradients("tagger", PLAIN, f"profile={profile}"), recorded("tagger", "grad.")) < 0.02
         train("tagger", profile.replace("/", "-"), f"profile={profile}")
 

@@ -209,7 +209,7 @@ def test_a_unet_learns_in_f32_and_bf16():
 
 @pytest.mark.parametrize("precision", ["bf16", "int8"])
 def test_attention_by_hand_learns_in_a_lower_precision(precision):
-    model, loss = handwritten.GPT(), handwritten.next_token_loss
+    model, loss = handwritten.GPT(width=40), handwritten.next_token_loss
     for block in model.blocks:
         block[1].requires_grad_(False)
     job = gradmill.export(model, sequences(32), loss=loss, out="job", precision=precision)
