@@ -1,5 +1,6 @@
 #include "model/sink_mlps.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -57,6 +58,7 @@ static enum gm_status mlp_inspect(const struct gm_weights *weights, uint32_t gat
 {
     const uint64_t *dims = weights->model->params[gate].desc.dims;
     const uint64_t neurons = gate == up ? dims[0] / 2 : dims[0];
+    assert(neurons > 0);
     float *gains = gm_mem_new(neurons + ROWS_AT_ONCE * dims[1], sizeof *gains);
     if (gains == nullptr)
         return gm_error_no_memory(err);

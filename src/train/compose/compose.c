@@ -132,16 +132,6 @@ static enum gm_status reductions_make(struct gm_composed *out, struct gm_error *
     return GM_OK;
 }
 
-void gm_composed_profile_set(const struct gm_composed *composed, struct gm_program *program,
-                             enum gm_profile profile)
-{
-    for (uint32_t i = 0; i < program->input_count; i++)
-        program->inputs[i].f32_forward =
-            composed->job->f32_forward ||
-            gm_sink_mlps_hold(&composed->sinks, program->inputs[i].name);
-    gm_program_profile_set(program, profile);
-}
-
 enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
                                         enum gm_loss_outputs outputs, uint64_t samples,
                                         enum gm_profile profile, struct gm_program **out,

@@ -181,6 +181,15 @@ static enum gm_status sinks_find(struct gm_composed *out, const struct gm_weight
     return gm_sink_mlps_find(pretrained, &out->sinks, err);
 }
 
+void gm_composed_profile_set(const struct gm_composed *composed, struct gm_program *program,
+                             enum gm_profile profile)
+{
+    for (struct gm_input *in = program->inputs; in < program->inputs + program->input_count; in++)
+        in->f32_forward =
+            composed->job->f32_forward || gm_sink_mlps_hold(&composed->sinks, in->name);
+    gm_program_profile_set(program, profile);
+}
+
 /* Imports the frozen and the initial weights. Under an exact profile, frozen weights keep their
    published types; the libraries that other profiles call need f32. The caller closes both
    files. */
