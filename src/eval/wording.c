@@ -56,7 +56,7 @@ void gm_wording_add(struct gm_wording *wording, json_t *record)
     strings_add(wording, record);
 }
 
-/* One known phrase is enough, so a template may drop any part of a text but the whole. */
+/* One known phrase is enough for a match. A short text has too few phrases to be ruled out. */
 static bool may_hold_text(const struct gm_wording *wording, const json_t *text)
 {
     struct phrases phrases = phrases_of(text);
@@ -67,7 +67,8 @@ static bool may_hold_text(const struct gm_wording *wording, const json_t *text)
     return phrases.char_count < 2 * PHRASE_CHARS;
 }
 
-/* Of a conversation, only the first question is sure to be in a sample and in its prompt alike. */
+/* Returns a prompt's text, or a conversation's first question. Later turns may be cut off, and a
+   system prompt is often the same in all records. */
 static const json_t *question_of(const json_t *prompt)
 {
     for (size_t i = 0; i < json_array_size(prompt); i++) {
