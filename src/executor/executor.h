@@ -134,6 +134,11 @@ enum gm_status gm_executor_get_range(struct gm_executor *executor, const struct 
                                      void *out, uint64_t size_bytes,
                                      struct gm_error *err) GM_MUST_USE;
 
+/* Hashes a tensor that is kept under `name`, on up to `thread_count` threads. */
+enum gm_status gm_executor_root(struct gm_executor *executor, const struct gm_hash *name,
+                                uint32_t thread_count, struct gm_hash *out,
+                                struct gm_error *err) GM_MUST_USE;
+
 /* Bytes of the tensor's blob, in tile order, read from its start to its end; GM_NOT_FOUND when it
    is not kept. */
 enum gm_status gm_executor_read_blob(struct gm_executor *executor, const struct gm_hash *root,

@@ -163,27 +163,6 @@ static void inputs_overwrite(struct gm_run *run)
     }
 }
 
-static enum gm_status output_hash(const struct gm_run *run, uint32_t index, struct gm_hash *root,
-                                  struct gm_error *err)
-{
-    const struct gm_device_ops *ops = run->executor->device->ops;
-    struct gm_tile_layout layout;
-    GM_TRY(gm_tensor_layout(output_desc(run, index), &layout, err));
-    const void *host = ops->host(run->outputs[index]);
-    if (host != NULL) {
-        *root = gm_tensor_root(&layout, host);
-        return GM_OK;
-    }
-    void *copy = gm_mem_new(layout.data_bytes, 1);
-    if (copy == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
-    enum gm_status status = ops->read(run->outputs[index], 0, copy, layout.data_bytes, err);
-    if (status == GM_OK)
-        *root = gm_tensor_root(&layout, copy);
-    gm_mem_free(copy);
-    return status;
-}
-
 bool gm_run_record_place(const struct gm_program *program, gm_value value, uint32_t *node,
                          uint32_t *output)
 {
@@ -248,7 +227,8 @@ static enum gm_status outputs_name(struct gm_run *run, struct gm_task_result *ou
         if (record != NULL)
             out->outputs[i].root = record->root;
         else
-            GM_TRY(output_hash(run, i, &out->outputs[i].root, err));
+            GM_TRY(gm_buffer_root(run->outputs[i], output_desc(run, i), 1, &out->outputs[i].root,
+                                  err));
     }
     return GM_OK;
 }

@@ -45,6 +45,10 @@ struct gm_executor {
 
 /* Of the tensor that was being uploaded. */
 void gm_executor_copy_drop(struct gm_executor *executor);
+/* Hashes a tensor on the host, on up to `thread_count` threads. */
+enum gm_status gm_buffer_root(struct gm_buffer *buffer, const struct gm_tensor_desc *desc,
+                              uint32_t thread_count, struct gm_hash *out,
+                              struct gm_error *err) GM_MUST_USE;
 /* gm_executor_load of what a program reads, which may be frozen. What is not kept yet goes into
    a host buffer if `host`. */
 enum gm_status gm_executor_load_input(struct gm_executor *executor, const struct gm_hash *root,

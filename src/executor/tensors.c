@@ -174,6 +174,33 @@ static enum gm_status copy_make(struct gm_executor *executor, const struct gm_ca
     return GM_OK;
 }
 
+enum gm_status gm_buffer_root(struct gm_buffer *buffer, const struct gm_tensor_desc *desc,
+                              uint32_t thread_count, struct gm_hash *out, struct gm_error *err)
+{
+    const struct gm_device_ops *ops = buffer->device->ops;
+    struct gm_tile_layout layout;
+    GM_TRY(gm_tensor_layout(desc, &layout, err));
+    const void *host = ops->host(buffer);
+    void *copy = host == NULL ? gm_mem_new(layout.data_bytes, 1) : NULL;
+    if (host == NULL && copy == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
+    const enum gm_status status =
+        copy != NULL ? ops->read(buffer, 0, copy, layout.data_bytes, err) : GM_OK;
+    if (status == GM_OK)
+        *out = gm_tensor_root_shared(&layout, copy != NULL ? copy : host, thread_count);
+    gm_mem_free(copy);
+    return status;
+}
+
+enum gm_status gm_executor_root(struct gm_executor *executor, const struct gm_hash *name,
+                                uint32_t thread_count, struct gm_hash *out, struct gm_error *err)
+{
+    const struct gm_cached_tensor *entry = gm_tensor_cache_find_root(&executor->tensors, name);
+    if (entry == NULL)
+        return gm_error_set(err, GM_NOT_FOUND, "the tensor is not kept on the device");
+    return gm_buffer_root(entry->buffer, &entry->desc, thread_count, out, err);
+}
+
 enum gm_status gm_executor_read_blob(struct gm_executor *executor, const struct gm_hash *root,
                                      uint64_t offset_bytes, void *out, uint64_t size_bytes,
                                      struct gm_error *err)

@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/parallel.h"
 #include "core/quant.h"
 
-enum { PART = 1 << 18 }; /* This many weights are converted at a time. */
+enum { PART = 1 << 18 };  /* This many weights are converted at a time. */
+enum { SHARE = 1 << 15 }; /* Fewer are not worth a thread. */
 
 static enum gm_status tensor_open(const struct gm_safetensors *file,
                                   const struct gm_safetensors_entry *entry, struct gm_weight *out,
@@ -39,6 +41,7 @@ enum gm_status gm_weight_member(const struct gm_weight *stack, uint32_t index,
                             name);
     GM_TRY(tensor_open(stack->file, entry, out, err));
     out->quant = stack->quant;
+    out->thread_count = stack->thread_count;
     const struct gm_weight like = {stack->file, first, stack->bnb, .quant = stack->quant};
     const struct gm_tensor_desc found = gm_weight_desc(out), wanted = gm_weight_desc(&like);
     if (entry->type == first->type && gm_tensor_desc_equal(&found, &wanted))
@@ -151,6 +154,34 @@ static enum gm_status quantized_read(const struct gm_weight *weight, enum gm_dty
     return GM_OK;
 }
 
+static uint64_t bytes_of(enum gm_dtype dtype, uint64_t count)
+{
+    return gm_dtype_is_quant(dtype) ? gm_quant_size_bytes(dtype, count)
+                                    : count * gm_dtype_size_bytes(dtype);
+}
+
+struct range {
+    const struct gm_weight *weight;
+    enum gm_dtype dtype;
+    uint64_t first, count;
+    uint64_t share; /* the elements of one thread, a multiple of SHARE */
+    uint8_t *out;
+};
+
+static enum gm_status share_read(void *ctx, uint64_t index, struct gm_error *err)
+{
+    const struct range *r = ctx;
+    const uint64_t skip = index * r->share;
+    struct scratch *scratch = gm_mem_resize(NULL, 1, sizeof *scratch);
+    if (scratch == NULL)
+        return gm_error_no_memory(err);
+    const enum gm_status status =
+        quantized_read(r->weight, r->dtype, r->first + skip, gm_u64_min(r->count - skip, r->share),
+                       r->out + bytes_of(r->dtype, skip), scratch, err);
+    gm_mem_free(scratch);
+    return status;
+}
+
 static enum gm_status stacked_tensors_read(const struct gm_weight *stack, enum gm_dtype dtype,
                                            uint64_t first, uint64_t count, uint8_t *out,
                                            struct gm_error *err)
@@ -162,8 +193,7 @@ static enum gm_status stacked_tensors_read(const struct gm_weight *stack, enum g
         some = gm_u64_min(end - first, each - first % each);
         GM_TRY(gm_weight_member(stack, (uint32_t)(first / each), &member, err));
         GM_TRY(gm_weight_read(&member, dtype, first % each, some, out, err));
-        out += gm_dtype_is_quant(dtype) ? gm_quant_size_bytes(dtype, some)
-                                        : some * gm_dtype_size_bytes(dtype);
+        out += bytes_of(dtype, some);
     }
     return GM_OK;
 }
@@ -178,10 +208,7 @@ enum gm_status gm_weight_read(const struct gm_weight *weight, enum gm_dtype dtyp
                    ? gm_safetensors_read_bytes(weight->file, weight->entry, 2 * first, 2 * count,
                                                out, err)
                    : gm_safetensors_read_f32(weight->file, weight->entry, first, count, out, err);
-    struct scratch *scratch = gm_mem_resize(NULL, 1, sizeof *scratch);
-    if (scratch == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const enum gm_status status = quantized_read(weight, dtype, first, count, out, scratch, err);
-    gm_mem_free(scratch);
-    return status;
+    const uint32_t threads = weight->thread_count + (weight->thread_count == 0);
+    struct range range = {weight, dtype, first, count, (count / threads / SHARE + 1) * SHARE, out};
+    return gm_parallel_run(threads, gm_u64_divide_up(count, range.share), share_read, &range, err);
 }

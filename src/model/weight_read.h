@@ -16,6 +16,7 @@ struct gm_weight {
     bool transpose; /* The file stores the weight unquantized, as (in, out). */
     /* If the experts are stored as separate tensors, `entry` and `bnb` describe the first. */
     struct gm_stack stack;
+    uint32_t thread_count; /* This many threads quantize it. 0 counts as 1. */
 };
 
 /* Opens a weight so that it reads as published, without further quantization. */

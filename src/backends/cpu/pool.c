@@ -12,6 +12,7 @@
 #include "base/guest.h"
 #include "base/mem.h"
 #include "base/os/memory.h"
+#include "base/os/thread.h"
 
 /* The state word: the job's number in the high half, a bit that says whether workers may still
    join it, and how many are in it. A worker joins by compare and swap, so that one that wakes late
@@ -282,6 +283,7 @@ static void plan_binding(struct gm_pool *pool)
     hwloc_topology_t hwloc = pool->topology.hwloc;
     hwloc_cpuset_t before = hwloc_bitmap_alloc();
     hwloc_cpuset_t own = gm_cpu_topology_core(&pool->topology, 0);
+    gm_thread_cpus_keep();
     if (before != NULL && own != NULL &&
         hwloc_get_cpubind(hwloc, before, HWLOC_CPUBIND_THREAD) == 0 &&
         hwloc_set_cpubind(hwloc, own, HWLOC_CPUBIND_THREAD) == 0) {

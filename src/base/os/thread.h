@@ -10,6 +10,11 @@ void gm_thread_priority_idle(void);
 /* Undoes that for any thread of this process. Linux refuses it to most users. */
 void gm_thread_priority_restore(pthread_t thread);
 
+/* On Linux a new thread inherits the binding of its parent. A thread that is about to bind itself
+   to one core calls gm_thread_cpus_keep, and its helpers then start on the others that it had. */
+void gm_thread_cpus_keep(void);
+void gm_thread_cpus_give(pthread_attr_t *attributes);
+
 /* ---- locales ---- */
 
 /* A program that embeds the library may have set a locale that writes numbers with commas. Our

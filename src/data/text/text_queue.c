@@ -84,6 +84,7 @@ static void helper_start(struct gm_text_queue *queue)
     pthread_attr_t attributes;
     (void)pthread_attr_init(&attributes);
     (void)pthread_attr_setstacksize(&attributes, STACK_BYTES);
+    gm_thread_cpus_give(&attributes);
     if (pthread_create(&queue->helpers[queue->helper_count], &attributes, helper_main, queue) == 0)
         queue->helper_count++;
     else

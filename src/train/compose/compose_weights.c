@@ -23,6 +23,7 @@ struct import {
     uint64_t seed;
     uint32_t index;
     struct gm_blob_writer *writer;
+    uint32_t thread_count;
 };
 
 /* Fills a band of rows with the same random values that the init program would give. */
@@ -42,6 +43,15 @@ static void band_randomize(const struct import *import, const struct gm_tensor_b
     }
 }
 
+static enum gm_status band_read(const struct import *import, const struct gm_tensor_band *band,
+                                struct gm_error *err)
+{
+    struct gm_weight weight = *import->weight;
+    weight.thread_count = import->thread_count;
+    return gm_weight_read(&weight, import->param->desc.dtype, band->first, band->count, band->data,
+                          err);
+}
+
 static enum gm_status tensor_band_store(void *ctx, const struct gm_tensor_band *band,
                                         struct gm_error *err)
 {
@@ -49,8 +59,7 @@ static enum gm_status tensor_band_store(void *ctx, const struct gm_tensor_band *
     if (import->weight == NULL)
         band_randomize(import, band);
     else
-        GM_TRY(gm_weight_read(import->weight, import->param->desc.dtype, band->first, band->count,
-                              band->data, err));
+        GM_TRY(band_read(import, band, err));
     gm_tile_pack(&band->layout, band->data, 0, band->blob, band->layout.blob_bytes);
     return gm_blob_writer_write(import->writer, band->blob, band->layout.blob_bytes, err);
 }
@@ -84,8 +93,9 @@ static enum gm_status model_weights_store(struct gm_composed *out, const struct 
         (*roots)[i] = gm_blake3(param->name, strlen(param->name));
         if (weights == NULL)
             continue;
-        struct import import = {gm_weights_start(weights, model, i), param, out->recipe.seed, i,
-                                NULL};
+        struct import import = {
+            gm_weights_start(weights, model, i), param, out->recipe.seed, i, NULL,
+            out->job->source.thread_count};
         GM_TRY(gm_blob_writer_new(out->store, &import.writer, err));
         const enum gm_status status =
             gm_tensor_bands_visit(&param->desc, tensor_band_store, &import, err);

@@ -86,13 +86,17 @@ static enum gm_status weight_load(struct gm_writer *writer, uint32_t index, stru
     const bool merged = is_merged(writer, param);
     const uint64_t count = gm_tensor_count(&param->desc);
     const uint64_t part = merged || count < LOAD_PART ? count : LOAD_PART;
+    struct gm_device_info info;
+    struct gm_weight weight = weights->params[at];
+    ops->info(writer->device, &info);
+    weight.thread_count = info.thread_count;
     GM_TRY(ops->buffer_new(writer->device, bytes_of(dtype, count), &writer->weights[index], err));
     void *data = gm_mem_new(bytes_of(dtype, part), 1);
     enum gm_status status = data != NULL ? GM_OK : no_memory(err);
     for (uint64_t first = 0; first < count && status == GM_OK; first += part) {
         const uint64_t some = count - first < part ? count - first : part;
         status = merged ? gm_pretrained_read(source, at, data, err)
-                        : gm_weight_read(&weights->params[at], dtype, first, some, data, err);
+                        : gm_weight_read(&weight, dtype, first, some, data, err);
         if (status == GM_OK)
             status = ops->write(writer->weights[index], bytes_of(dtype, first), data,
                                 bytes_of(dtype, some), err);

@@ -5,9 +5,6 @@
 #include "call/json.h"
 #include "segment/segment.h"
 #include "train/result/provenance.h"
-#include "trust/merkle/tile.h"
-
-enum { READ_BYTES = 1 << 20 };
 
 static const char states_file[] = "states.json";
 
@@ -32,39 +29,20 @@ const json_t *gm_states_find(const json_t *states, uint32_t step)
     return NULL;
 }
 
-/* Computes the Merkle root of a state tensor. A local job identifies its tensors without hashing
-   them, so the root is not known yet. */
-static enum gm_status tensor_hash(struct gm_local *local, uint32_t index, uint8_t *room,
-                                  struct gm_hash *out, struct gm_error *err)
-{
-    struct gm_tile_layout layout;
-    struct gm_blake3 hasher;
-    GM_TRY(gm_tensor_layout(gm_local_state_desc(local, index), &layout, err));
-    gm_blake3_init(&hasher);
-    for (uint64_t at = 0; at < layout.blob_bytes; at += READ_BYTES) {
-        const uint64_t size_bytes = gm_u64_min(layout.blob_bytes - at, READ_BYTES);
-        GM_TRY(gm_executor_read_blob(local->executor, &local->state[index], at, room, size_bytes,
-                                     err));
-        gm_blake3_update(&hasher, room, size_bytes);
-    }
-    *out = gm_blake3_final(&hasher);
-    return GM_OK;
-}
-
+/* A local job identifies its tensors without hashing them, so their roots are not known yet. */
 enum gm_status gm_states_append(json_t *states, struct gm_local *local, struct gm_error *err)
 {
     const struct gm_recipe *recipe = &local->composed->recipe;
     if (!gm_profile_is_exact(recipe->profile) || gm_states_find(states, local->step) != NULL)
         return GM_OK;
     struct gm_hash *roots = gm_mem_new(recipe->state_count, sizeof *roots);
-    uint8_t *room = gm_mem_new(READ_BYTES, 1);
-    enum gm_status status = roots != NULL && room != NULL ? GM_OK : GM_NO_MEMORY;
+    enum gm_status status = roots != NULL ? GM_OK : GM_NO_MEMORY;
     for (uint32_t i = 0; status == GM_OK && i < recipe->state_count; i++)
-        status = tensor_hash(local, i, room, &roots[i], err);
+        status = gm_executor_root(local->executor, &local->state[i],
+                                  local->composed->job->source.thread_count, &roots[i], err);
     if (status == GM_OK)
         status =
             gm_json_append(states, gm_state_json(local->step, roots, recipe->state_count), err);
-    gm_mem_free(room);
     gm_mem_free(roots);
     return status == GM_NO_MEMORY ? gm_error_set(err, status, "not enough memory") : status;
 }

@@ -1,5 +1,6 @@
 #include "trust/merkle/root.h"
 
+#include "base/parallel.h"
 #include <assert.h>
 
 #include "trust/blake3/blake3.h"
@@ -58,4 +59,32 @@ struct gm_hash gm_tensor_part_value(const struct gm_tile_layout *layout, const v
     gm_blake3_tree_init(&tree, NULL, 0);
     hash_tiles(&tree, layout, tensor, first, left < part_tiles ? left : part_tiles);
     return gm_blake3_tree_inner(&tree);
+}
+
+enum { PARTS_MAX = 64, PART_TILES_MIN = 128 };
+
+struct parts {
+    const struct gm_tile_layout *layout;
+    const void *tensor;
+    uint64_t tiles;
+    struct gm_hash values[PARTS_MAX];
+};
+
+static enum gm_status part_hash(void *ctx, uint64_t index, struct gm_error *)
+{
+    struct parts *parts = ctx;
+    parts->values[index] = gm_tensor_part_value(parts->layout, parts->tensor, parts->tiles, index);
+    return GM_OK;
+}
+
+struct gm_hash gm_tensor_root_shared(const struct gm_tile_layout *layout, const void *tensor,
+                                     uint32_t thread_count)
+{
+    struct parts parts = {.layout = layout, .tensor = tensor, .tiles = PART_TILES_MIN};
+    while (parts.tiles * PARTS_MAX < layout->tile_count)
+        parts.tiles *= 2;
+    const uint64_t count = (layout->tile_count + parts.tiles - 1) / parts.tiles;
+    if (count < 2 || gm_parallel_run(thread_count, count, part_hash, &parts, NULL) != GM_OK)
+        return gm_tensor_root(layout, tensor);
+    return gm_blob_root(parts.values, count);
 }

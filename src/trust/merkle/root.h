@@ -10,6 +10,10 @@
 /* `tensor` has layout->data_bytes bytes and may be NULL when that is 0. */
 struct gm_hash gm_tensor_root(const struct gm_tile_layout *layout, const void *tensor);
 
+/* The same on up to `thread_count` threads. */
+struct gm_hash gm_tensor_root_shared(const struct gm_tile_layout *layout, const void *tensor,
+                                     uint32_t thread_count);
+
 /* The same in parts, so that threads can share a large tensor: the chaining value of piece `index`
    of the blob (trust/merkle/blob_tree.h; only for blobs of two pieces or more). gm_blob_root of all
    the values is the tensor's root. */

@@ -20,6 +20,26 @@ void gm_thread_priority_restore(pthread_t thread)
     (void)pthread_setschedparam(thread, SCHED_OTHER, &(struct sched_param){0});
 }
 
+static thread_local cpu_set_t kept_cpus;
+
+void gm_thread_cpus_keep(void)
+{
+    cpu_set_t now;
+    if (sched_getaffinity(0, sizeof now, &now) == 0)
+        CPU_OR(&kept_cpus, &kept_cpus, &now);
+}
+
+void gm_thread_cpus_give(pthread_attr_t *attributes)
+{
+    cpu_set_t own, others;
+    if (sched_getaffinity(0, sizeof own, &own) != 0)
+        return;
+    CPU_OR(&others, &kept_cpus, &own);
+    CPU_XOR(&others, &others, &own);
+    if (CPU_COUNT(&others) > 0)
+        (void)pthread_attr_setaffinity_np(attributes, sizeof others, &others);
+}
+
 /* ---- locales ---- */
 
 struct gm_locale *gm_locale_c_new(void)

@@ -9,6 +9,14 @@ void gm_thread_priority_idle(void)
     (void)SetThreadPriority(GetCurrentThread(), THREAD_PRIORITY_IDLE);
 }
 
+void gm_thread_cpus_keep(void)
+{
+}
+
+void gm_thread_cpus_give(pthread_attr_t *)
+{
+}
+
 void gm_thread_priority_restore(pthread_t thread)
 {
     (void)SetThreadPriority(pthread_gethandle(thread), THREAD_PRIORITY_NORMAL);
