@@ -126,6 +126,18 @@ static GM_INLINE struct ahead prefetch_target(enum gm_dtype dtype, const struct 
                           ROWS / STREAMS * matrix->row_bytes};
 }
 
+static GM_INLINE bool scales_are_finite(const uint8_t *from, size_t row_bytes)
+{
+    uint32_t carries = 0;
+#pragma GCC unroll 32
+    for (size_t row = 0; row < ROWS; row++) {
+        uint32_t bits;
+        memcpy(&bits, from + row * row_bytes, sizeof bits);
+        carries |= (bits & GM_F32_INF_BITS) + (1U << 23);
+    }
+    return carries >> 31 == 0;
+}
+
 static GM_INLINE void tile_fill(enum gm_dtype dtype, const uint8_t *from, size_t row_bytes,
                                 size_t row_count, size_t cols, struct ahead ahead,
                                 struct tile *tile)
@@ -141,6 +153,16 @@ static GM_INLINE void tile_fill(enum gm_dtype dtype, const uint8_t *from, size_t
         }
         return;
     }
+#ifdef __AVX2__
+    if (dtype == GM_DTYPE_NF4 && whole && scales_are_finite(from, row_bytes)) {
+        for (size_t row = 0; row < ROWS; row += GM_TURN_ROWS) {
+            for (size_t step = row; step < row + GM_TURN_ROWS; step++)
+                prefetch_step(dtype, ahead, step);
+            gm_nf4_transpose(from + row * row_bytes, row_bytes, &tile->words[0][row]);
+        }
+        return;
+    }
+#endif
     if (!whole)
         memset(&rows, 0, sizeof rows);
     if (!whole || (dtype != GM_DTYPE_F32 && dtype != GM_DTYPE_BF16)) {
@@ -173,7 +195,9 @@ static GM_INLINE void tile_multiply(enum gm_dtype dtype, const struct tile *tile
 #pragma GCC unroll 16
     for (size_t i = 0; i < count * PARTS; i++)
         memcpy(&sums[i], &chains[i / PARTS][i % PARTS * GM_TURN_ROWS], sizeof *sums);
-    for (size_t word = 0; word < (pairs ? cols / 2 : cols); word++, x += pairs ? 2 : 1) {
+    const size_t words = pairs ? cols / 2 : cols;
+#pragma GCC unroll 4
+    for (size_t word = 0; word < words; word++, x += pairs ? 2 : 1) {
         prefetch_step(dtype, ahead, WORDS + word);
 #pragma GCC unroll 16
         for (size_t i = 0; i < count * PARTS; i++) {
@@ -244,7 +268,10 @@ static GM_INLINE void tile_multiply_all(enum gm_dtype dtype, const struct tile *
 #endif
     for (; v + 2 <= count; v += 2)
         tile_multiply(dtype, tile, cols, x + v * stride, stride, 2, ahead, chains + v);
-    if (v < count)
+    /* With a constant width, the addresses to prefetch need no arithmetic. */
+    if (v < count && cols == tile_cols(dtype))
+        tile_multiply(dtype, tile, tile_cols(dtype), x + v * stride, stride, 1, ahead, chains + v);
+    else if (v < count)
         tile_multiply(dtype, tile, cols, x + v * stride, stride, 1, ahead, chains + v);
 }
 

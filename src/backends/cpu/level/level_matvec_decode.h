@@ -40,13 +40,9 @@ static GM_INLINE gm_lanes gm_lanes_fma(float a, gm_lanes b, gm_lanes c)
     return _mm256_fmadd_ps(_mm256_set1_ps(a), b, c);
 }
 
-/* Transposes four words from each of GM_TURN_ROWS matrix rows into four rows of a tile. */
-static GM_INLINE void gm_words_transpose(const uint8_t *from, size_t row_bytes, uint32_t *to)
+/* Stores four vectors, which hold four words of rows i and i + 4, as four rows of a tile. */
+static GM_INLINE void gm_words_turn(__m256i *r, uint32_t *to)
 {
-    __m256i r[4];
-    for (size_t i = 0; i < 4; i++)
-        r[i] = _mm256_loadu2_m128i((const void *)(from + (i + 4) * row_bytes),
-                                   (const void *)(from + i * row_bytes));
     const __m256i a = _mm256_unpacklo_epi32(r[0], r[1]), b = _mm256_unpacklo_epi32(r[2], r[3]);
     const __m256i c = _mm256_unpackhi_epi32(r[0], r[1]), d = _mm256_unpackhi_epi32(r[2], r[3]);
     r[0] = _mm256_unpacklo_epi64(a, b);
@@ -55,6 +51,16 @@ static GM_INLINE void gm_words_transpose(const uint8_t *from, size_t row_bytes, 
     r[3] = _mm256_unpackhi_epi64(c, d);
     for (size_t i = 0; i < 4; i++)
         _mm256_storeu_si256((void *)(to + i * GM_TILE_ROWS), r[i]);
+}
+
+/* Transposes four words from each of GM_TURN_ROWS matrix rows into four rows of a tile. */
+static GM_INLINE void gm_words_transpose(const uint8_t *from, size_t row_bytes, uint32_t *to)
+{
+    __m256i r[4];
+    for (size_t i = 0; i < 4; i++)
+        r[i] = _mm256_loadu2_m128i((const void *)(from + (i + 4) * row_bytes),
+                                   (const void *)(from + i * row_bytes));
+    gm_words_turn(r, to);
 }
 
 /* Converts GM_TILE_WORDS weights from f16 to f32. Every CPU with AVX2 also has F16C. */
@@ -96,6 +102,61 @@ static GM_INLINE void gm_nf4_halves(const uint8_t *block, uint16_t *to)
         const __m256i high = _mm256_shuffle_epi8(highs, codes[i]);
         _mm256_storeu_si256((void *)(to + 32 * i), _mm256_unpacklo_epi8(low, high));
         _mm256_storeu_si256((void *)(to + 32 * i + 16), _mm256_unpackhi_epi8(low, high));
+    }
+}
+
+/* Makes the byte tables of gm_nf4_halves for two blocks, each in one half of the vectors. */
+static GM_INLINE void gm_nf4_tables(const uint8_t *first, const uint8_t *second, __m256i *lows,
+                                    __m256i *highs)
+{
+    const __m256 scales = _mm256_blend_ps(_mm256_broadcast_ss((const void *)first),
+                                          _mm256_broadcast_ss((const void *)second), 0xf0);
+    const __m256i pick = _mm256_set1_epi64x(0x0f0b07030e0a0602);
+    __m256i bytes[4];
+    for (size_t i = 0; i < 4; i++) {
+        const __m256 values = _mm256_broadcast_ps((const void *)(gm_nf4_table + 4 * i)) * scales;
+        const gm_words bits = (gm_words)values;
+        bytes[i] = _mm256_shuffle_epi8((__m256i)(bits + 0x7fff + (bits >> 16 & 1)), pick);
+    }
+    const __m256i a = _mm256_unpacklo_epi32(bytes[0], bytes[1]);
+    const __m256i b = _mm256_unpacklo_epi32(bytes[2], bytes[3]);
+    *lows = _mm256_unpacklo_epi64(a, b);
+    *highs = _mm256_unpackhi_epi64(a, b);
+}
+
+/* Dequantizes one NF4 block in each of GM_TURN_ROWS matrix rows, and transposes the pairs of bf16
+   into a tile without storing them in between. The scales must be finite. */
+static GM_INLINE void gm_nf4_transpose(const uint8_t *from, size_t row_bytes, uint32_t *to)
+{
+    const __m256i nibble = _mm256_set1_epi8(15);
+    __m256i lows[4], highs[4];
+    for (size_t i = 0; i < 4; i++)
+        gm_nf4_tables(from + i * row_bytes, from + (i + 4) * row_bytes, &lows[i], &highs[i]);
+#pragma GCC unroll 2
+    for (size_t half = 0; half < 2; half++) {
+        __m256i codes[4][2];
+#pragma GCC unroll 4
+        for (size_t i = 0; i < 4; i++) {
+            const uint8_t *at = from + i * row_bytes + sizeof(float) + 16 * half;
+            const __m256i both =
+                _mm256_loadu2_m128i((const void *)(at + 4 * row_bytes), (const void *)at);
+            const __m256i even = _mm256_srli_epi16(both, 4) & nibble, odd = both & nibble;
+            codes[i][0] = _mm256_unpacklo_epi8(even, odd);
+            codes[i][1] = _mm256_unpackhi_epi8(even, odd);
+        }
+#pragma GCC unroll 2
+        for (size_t part = 0; part < 2; part++, to += 8 * GM_TILE_ROWS) {
+            __m256i early[4], late[4];
+#pragma GCC unroll 4
+            for (size_t i = 0; i < 4; i++) {
+                const __m256i low = _mm256_shuffle_epi8(lows[i], codes[i][part]);
+                const __m256i high = _mm256_shuffle_epi8(highs[i], codes[i][part]);
+                early[i] = _mm256_unpacklo_epi8(low, high);
+                late[i] = _mm256_unpackhi_epi8(low, high);
+            }
+            gm_words_turn(early, to);
+            gm_words_turn(late, to + 4 * GM_TILE_ROWS);
+        }
     }
 }
 
