@@ -19,13 +19,19 @@ GM_KERNEL void gm_k_check_indices(gm_u64 count, GM_GLOBAL const gm_u32 *x,
         GM_ATOMIC_MIN(&faults[slot], i < 0xfffffffeu ? (gm_u32)i : 0xfffffffeu);
 }
 
+GM_FN void gm_finite_check(GM_GLOBAL const float *x, GM_GLOBAL gm_u32 *fault, gm_u64 i)
+{
+    if ((gm_f32_bits(x[i]) & GM_F32_INF_BITS) == GM_F32_INF_BITS)
+        GM_ATOMIC_MIN(fault, i < 0xfffffffeu ? (gm_u32)i : 0xfffffffeu);
+}
+
 /* faults[slot] = the first position of x that holds NaN or infinity, if any does. */
 GM_KERNEL void gm_k_check_finite(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL gm_u32 *faults,
                                  gm_u64 slot GM_ITEM_PARAMS)
 {
     gm_u64 i = GM_ID(0);
-    if (i < count && (gm_f32_bits(x[i]) & GM_F32_INF_BITS) == GM_F32_INF_BITS)
-        GM_ATOMIC_MIN(&faults[slot], i < 0xfffffffeu ? (gm_u32)i : 0xfffffffeu);
+    if (i < count)
+        gm_finite_check(x, &faults[slot], i);
 }
 
 #endif

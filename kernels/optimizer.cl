@@ -42,6 +42,16 @@ GM_KERNEL void gm_k_reciprocal_count(gm_u64 count, GM_GLOBAL const gm_u32 *x,
         y[0] = x[0] == 0 ? 0.0f : GM_DIV(1.0f, (float)x[0]);
 }
 
+GM_FN void gm_adamw_constants(GM_GLOBAL const float *lr, GM_GLOBAL const gm_u32 *step,
+                              GM_GLOBAL const float *scale, GM_GLOBAL float *constants, float beta1,
+                              float beta2, gm_u32 scaled)
+{
+    constants[0] = lr[0];
+    constants[1] = gm_adamw_correction(beta1, step[0] + 1u);
+    constants[2] = gm_adamw_correction(beta2, step[0] + 1u);
+    constants[3] = scaled ? scale[0] : 1.0f;
+}
+
 /* constants (4): lr, 1 - beta1^t, 1 - beta2^t, with t = step + 1, and what gradients are multiplied
    by, which `scale` holds if it is `scaled`, else 1. Item: the only one. */
 GM_KERNEL void gm_k_adamw_constants(gm_u64 count, GM_GLOBAL const float *lr,
@@ -49,12 +59,8 @@ GM_KERNEL void gm_k_adamw_constants(gm_u64 count, GM_GLOBAL const float *lr,
                                     GM_GLOBAL float *constants, float beta1, float beta2,
                                     gm_u32 scaled GM_ITEM_PARAMS)
 {
-    if (GM_ID(0) >= count)
-        return;
-    constants[0] = lr[0];
-    constants[1] = gm_adamw_correction(beta1, step[0] + 1u);
-    constants[2] = gm_adamw_correction(beta2, step[0] + 1u);
-    constants[3] = scaled ? scale[0] : 1.0f;
+    if (GM_ID(0) < count)
+        gm_adamw_constants(lr, step, scale, constants, beta1, beta2, scaled);
 }
 
 /* Item: an element. */

@@ -20,10 +20,11 @@
 static void launch_print(const struct traffic_launch *launch)
 {
     printf("{\"kernel\": \"%s\", \"root\": %s, \"aside\": %s, \"bytes\": %" PRIu64
-           ", \"hashed_bytes\": %" PRIu64 ", \"flops\": %" PRIu64 ", \"node\": %u}\n",
+           ", \"hashed_bytes\": %" PRIu64 ", \"flops\": %" PRIu64
+           ", \"node\": %u, \"joins\": %s}\n",
            gm_kernel_name(launch->step->kernel), launch->step->root ? "true" : "false",
            launch->step->aside ? "true" : "false", launch->bytes, launch->hashed_bytes,
-           launch->flops, launch->step->node);
+           launch->flops, launch->step->node, launch->joins ? "true" : "false");
 }
 
 static void transfers_print(const struct gm_plan *plan)

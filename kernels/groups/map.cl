@@ -193,13 +193,11 @@ GM_FN void gm_map_adamw(struct gm_adamw adamw, float *p, float g, float *m, floa
     *v = gm_f32_canonical(y.v);
 }
 
-/* `constants` as in optimizer.cl. */
-GM_GROUP_KERNEL(256) void gm_k_adamw_fours(GM_GLOBAL const float *p, GM_GLOBAL const float *g,
-                                           GM_GLOBAL const float *m, GM_GLOBAL const float *v,
-                                           GM_GLOBAL const float *constants, GM_GLOBAL float *p_new,
-                                           GM_GLOBAL float *m_new, GM_GLOBAL float *v_new, gm_u64 n,
-                                           float beta1, float beta2, float eps,
-                                           float weight_decay GM_GROUP_PARAMS)
+GM_FN void gm_map_adamw_group(gm_u64 group, GM_GLOBAL const float *p, GM_GLOBAL const float *g,
+                              GM_GLOBAL const float *m, GM_GLOBAL const float *v,
+                              GM_GLOBAL const float *constants, GM_GLOBAL float *p_new,
+                              GM_GLOBAL float *m_new, GM_GLOBAL float *v_new, gm_u64 n, float beta1,
+                              float beta2, float eps, float weight_decay)
 {
     struct gm_adamw adamw;
     adamw.lr = constants[0];
@@ -210,7 +208,7 @@ GM_GROUP_KERNEL(256) void gm_k_adamw_fours(GM_GLOBAL const float *p, GM_GLOBAL c
     adamw.correction1 = constants[1];
     adamw.correction2 = constants[2];
     const float scale = constants[3];
-    gm_u64 i = (GM_GROUP(0) * 256 + GM_LOCAL_ID) * 4;
+    gm_u64 i = (group * 256 + GM_LOCAL_ID) * 4;
     if (i + 4 <= n) {
         gm_f4 fp = *(GM_GLOBAL const gm_f4 *)(p + i);
         gm_f4 fg = *(GM_GLOBAL const gm_f4 *)(g + i);
@@ -235,6 +233,18 @@ GM_GROUP_KERNEL(256) void gm_k_adamw_fours(GM_GLOBAL const float *p, GM_GLOBAL c
             v_new[i] = square;
         }
     }
+}
+
+/* `constants` as in optimizer.cl. */
+GM_GROUP_KERNEL(256) void gm_k_adamw_fours(GM_GLOBAL const float *p, GM_GLOBAL const float *g,
+                                           GM_GLOBAL const float *m, GM_GLOBAL const float *v,
+                                           GM_GLOBAL const float *constants, GM_GLOBAL float *p_new,
+                                           GM_GLOBAL float *m_new, GM_GLOBAL float *v_new, gm_u64 n,
+                                           float beta1, float beta2, float eps,
+                                           float weight_decay GM_GROUP_PARAMS)
+{
+    gm_map_adamw_group(GM_GROUP(0), p, g, m, v, constants, p_new, m_new, v_new, n, beta1, beta2,
+                       eps, weight_decay);
 }
 
 #endif

@@ -139,7 +139,7 @@ gm_cuda_test(NAME test_cuda_no_kernels
 # `gradmill train` on it.
 gm_cuda_test(NAME test_cuda_steps
   SOURCES test_steps.c ${PROJECT_SOURCE_DIR}/tests/cli/bench_job.c image_fake.c kit.c
-  DEPENDS gm_cuda gm_registry gm_train)
+  DEPENDS gm_conformance gm_cuda gm_registry gm_train)
 if(TARGET test_cuda_steps)
   target_include_directories(test_cuda_steps
     PRIVATE ${PROJECT_SOURCE_DIR}/tests/cli)

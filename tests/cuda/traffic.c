@@ -319,12 +319,13 @@ static uint64_t flops_of(const struct launch *l)
     }
 }
 
-static void launch_add(struct traffic *traffic, const struct launch *l,
+static void launch_add(struct traffic *traffic, const struct launch *l, bool joins,
                        const struct traffic_options *options)
 {
     const uint64_t bytes =
         l->node->op == GM_OP_ATTENTION_CACHED ? cached_attention_bytes(l) : launch_traffic_bytes(l);
-    const struct traffic_launch one = {l->step, bytes, hashed_bytes_of(l), flops_of(l)};
+    const struct traffic_launch one = {l->step, bytes, hashed_bytes_of(l), flops_of(l), joins};
+    traffic->launches += !joins;
     traffic->bytes += one.bytes;
     if (options->each != NULL)
         options->each(&one);
@@ -338,21 +339,25 @@ struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tu
     if (gm_steps_init(&steps, plan, tuning, false, NULL) != GM_OK ||
         gm_cuda_fuse(&steps, options->tapped, &fused, NULL) != GM_OK)
         abort();
-    struct traffic traffic = {.launches = steps.count,
-                              .fused = fused.offsets != NULL,
+    struct traffic traffic = {.fused = fused.offsets != NULL,
                               .memory_bytes =
                                   steps.scratch_bytes + fused.late_bytes +
                                   (fused.offsets != NULL ? fused.arena_bytes : plan->arena_bytes)};
-    for (const struct gm_step *step = steps.steps; step < steps.steps + steps.count; step++)
+    for (uint32_t i = 0; i < steps.count; i++) {
+        const struct gm_step *step = &steps.steps[fused.turns != NULL ? fused.turns[i].step : i];
         launch_add(&traffic,
                    &(struct launch){plan->program, &plan->program->nodes[step->node], step,
                                     &steps.args[step->arg_first]},
-                   options);
-    /* Each f32 output takes one more launch, which scans it for NaN. */
-    for (uint32_t j = 0; j < plan->task->output_count; j++) {
+                   fused.turns != NULL && fused.turns[i].joins, options);
+    }
+    /* Further batches scan the f32 outputs for NaN. */
+    for (uint32_t j = 0, members = 0; j < plan->task->output_count; j++) {
         const struct gm_tensor_desc *desc = &plan->task->values[plan->task->outputs[j].value];
-        traffic.launches += desc->dtype == GM_DTYPE_F32;
-        traffic.bytes += desc->dtype == GM_DTYPE_F32 ? gm_tensor_size_bytes(desc) : 0;
+        if (desc->dtype != GM_DTYPE_F32)
+            continue;
+        members = gm_cuda_batch_has_room(members, 4) ? members + 1 : 1;
+        traffic.launches += members == 1;
+        traffic.bytes += gm_tensor_size_bytes(desc);
     }
     gm_cuda_fused_fini(&fused);
     gm_steps_fini(&steps);

@@ -16,6 +16,7 @@ struct traffic_launch {
     const struct gm_step *step;
     uint64_t bytes, hashed_bytes;
     uint64_t flops; /* the FLOPs of matmuls and attention, including any that a kernel recomputes */
+    bool joins;     /* It is part of the launch before, as a member of a batch. */
 };
 
 struct traffic_options {

@@ -24,7 +24,7 @@ gm_library(NAME gm_cuda FOLDER backends/cuda
   SOURCES aside.c attention.c buffer.c cuda.c device.c fast.c fault.c graph.c halves.c inventory.c launch.c library.c
     memory.c offload.c operands.c parameters.c prepared.c products.c run.c timeline.c transfer.c values.c ways.c
     api/api.c
-    fuse/fuse.c fuse/fuse_chain.c fuse/fuse_place.c fuse/fuse_roots.c
+    fuse/batch.c fuse/fuse.c fuse/fuse_chain.c fuse/fuse_place.c fuse/fuse_roots.c
   DEPENDS gm_backend gm_kernels)
 
 # gm_cuda_image(): a library of its own, which a test replaces by a file of its own. It needs no more of

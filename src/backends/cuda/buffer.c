@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "backends/cuda/device.h"
+#include "backends/cuda/fuse/batch.h"
 #include "backends/cuda/launch.h"
 #include "base/mem.h"
 
@@ -185,21 +186,22 @@ enum gm_status gm_cuda_buffer_copy(struct gm_buffer *target, uint64_t offset_byt
 }
 
 /* Leaves the device's word as it is, or a smaller position that is not finite. */
-static enum gm_status finite_launch(struct gm_cuda_device *device, struct gm_cuda_buffer *buffer,
-                                    struct gm_error *err)
+static enum gm_status finite_launch(struct gm_cuda_device *device, struct gm_buffer *const *buffers,
+                                    uint32_t count, struct gm_error *err)
 {
-    uint64_t count = buffer->base.size_bytes / sizeof(float);
-    uint64_t slot = 0;
-    uint64_t row_first = 0;
-    if (count == 0)
-        return GM_OK;
-    struct gm_cuda_launch launch;
-    gm_cuda_launch_init(device, GM_KERNEL_check_finite, count, 1, &launch);
-    void *params[] = {&count, &buffer->address, &device->word, &slot, &row_first};
-    launch.params = params;
-    launch.row_first = &row_first;
-    GM_TRY(gm_cuda_await(device, &device->compute, &device->copies, buffer->written, err));
-    return gm_cuda_launch(device, device->compute.stream, &launch, err);
+    struct gm_batch batch = {};
+    for (uint32_t i = 0; i < count; i++) {
+        const struct gm_cuda_buffer *buffer = gm_cuda_buffer_of(buffers[i]);
+        const uint64_t params[] = {buffer->base.size_bytes / sizeof(float), buffer->address,
+                                   device->word, 0};
+        if (params[0] == 0)
+            continue;
+        if (!gm_cuda_batch_has_room(batch.member_count, 4))
+            GM_TRY(gm_cuda_batch_launch(device, &batch, err));
+        GM_TRY(gm_cuda_await(device, &device->compute, &device->copies, buffer->written, err));
+        gm_cuda_batch_add(&batch, GM_KERNEL_check_finite, params[0], params, 4);
+    }
+    return gm_cuda_batch_launch(device, &batch, err);
 }
 
 enum gm_status gm_cuda_buffers_finite(struct gm_buffer *const *buffers, uint32_t count,
@@ -209,8 +211,7 @@ enum gm_status gm_cuda_buffers_finite(struct gm_buffer *const *buffers, uint32_t
     uint32_t first = 0;
     GM_TRY(gm_cuda_enter(device, err));
     GM_CU_TRY(err, device, cuMemsetD32Async, device->word, UINT32_MAX, 1, device->compute.stream);
-    for (uint32_t i = 0; i < count; i++)
-        GM_TRY(finite_launch(device, gm_cuda_buffer_of(buffers[i]), err));
+    GM_TRY(finite_launch(device, buffers, count, err));
     GM_TRY(gm_cuda_mark(device, &device->compute, err));
     for (uint32_t i = 0; i < count; i++)
         gm_cuda_buffer_of(buffers[i])->used = device->compute.last;

@@ -86,10 +86,10 @@ static void arg_add(struct gm_cuda_prepared *p, const struct gm_step_arg *arg)
         param_next(p, (union gm_cuda_param){.u64 = arg->number});
         break;
     case GM_STEP_U32:
-        param_next(p, (union gm_cuda_param){.u32 = (uint32_t)arg->number});
+        param_next(p, (union gm_cuda_param){.u64 = (uint32_t)arg->number});
         break;
     case GM_STEP_F32:
-        param_next(p, (union gm_cuda_param){.f32 = arg->f32});
+        param_next(p, (union gm_cuda_param){.u64 = gm_attr_from_f32(arg->f32)});
         break;
     }
 }

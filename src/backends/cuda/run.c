@@ -70,6 +70,27 @@ static enum gm_status enqueue(struct gm_cuda_prepared *p, const struct gm_cuda_w
     return gm_cuda_launch(device, device->compute.stream, &work->launch, err);
 }
 
+/* Enqueues the work of turn *at and of those that join it, and leaves *at at the last of them. */
+static enum gm_status turn_enqueue(struct gm_cuda_prepared *p, uint32_t *at, bool *behind,
+                                   struct gm_error *err)
+{
+    const struct gm_cuda_turn *turns = p->fused.turns;
+    if (turns == NULL || *at + 1 == p->work_count || !turns[*at + 1].joins)
+        return enqueue(p, &p->work[turns == NULL ? *at : turns[*at].step], behind, err);
+    assert(p->work_count == p->steps.count);
+    struct gm_batch batch = {};
+    for (;; ++*at) {
+        const struct gm_step *step = &p->steps.steps[turns[*at].step];
+        gm_cuda_batch_add(&batch, step->kernel, step->count,
+                          p->work[turns[*at].step].launch.params[0],
+                          gm_cuda_batch_param_count(step));
+        if (*at + 1 == p->work_count || !turns[*at + 1].joins)
+            break;
+    }
+    *behind = true;
+    return gm_cuda_batch_launch(gm_cuda_prepared_device(p), &batch, err);
+}
+
 static enum gm_status stretch_await(struct gm_cuda_device *device, struct gm_error *err)
 {
     GM_CU_TRY(err, device, cuStreamSynchronize, device->compute.stream);
@@ -83,10 +104,10 @@ static enum gm_status stretches_enqueue(struct gm_cuda_prepared *p, uint32_t str
     enum gm_status status = GM_OK;
     bool behind = true;
     bool forked = false;
-    for (uint32_t i = 0; status == GM_OK && i < p->work_count; i++) {
-        forked = forked || p->work[i].aside;
-        status = enqueue(p, &p->work[i], &behind, err);
-        if (status == GM_OK && stretch != 0 && (i + 1) % stretch == 0)
+    for (uint32_t i = 0, launches = 1; status == GM_OK && i < p->work_count; i++, launches++) {
+        status = turn_enqueue(p, &i, &behind, err);
+        forked = forked || !behind;
+        if (status == GM_OK && stretch != 0 && launches % stretch == 0)
             status = stretch_await(gm_cuda_prepared_device(p), err);
     }
     status = gm_cuda_offload_end(p, status, err);

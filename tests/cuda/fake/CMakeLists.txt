@@ -12,6 +12,7 @@ foreach(text ${texts})
   string(APPEND GM_FAKE_INCLUDES "#include \"${text}\"\n")
 endforeach()
 foreach(text backends/cuda/kernels/bf16.cl backends/cuda/kernels/attention.cu backends/cuda/kernels/halves.cu
+    backends/cuda/kernels/batch.cu
     backends/cuda/kernels/tensor.cu backends/cuda/kernels/tensor_conv.cu backends/cuda/kernels/tensor_attention.cu
     backends/cuda/kernels/tensor_attention_grad.cu backends/cuda/kernels/tensor_map.cu backends/cuda/kernels/tensor_norm.cu
     backends/cuda/kernels/tensor_weights.cu backends/cuda/kernels/tensor_int8.cu backends/cuda/kernels/tensor_thin.cu

@@ -179,10 +179,19 @@ unsigned cuLaunchKernel(struct CUfunc_st *function, unsigned grid_x, unsigned gr
     check_launch(function, &op, device);
     if (extra != NULL || op.kernel->param_count > FAKE_PARAMS_MAX)
         fake_fail("%s with %u parameters", op.kernel->name, op.kernel->param_count);
-    for (unsigned i = 0; i < op.kernel->param_count; i++) {
-        memcpy(&op.data[i], params[i], op.kernel->param_bytes[i]);
-        if (op.kernel->param_pointer[i])
-            memcpy(&op.pointers[op.pointer_count++], params[i], 8);
+    for (size_t i = 0, word = 0; i < op.kernel->param_count; i++) {
+        const size_t size_bytes = op.kernel->param_bytes[i], end = word + (size_bytes + 7) / 8;
+        if (end > FAKE_DATA_WORDS)
+            fake_fail("%s has more than 4,096 bytes of parameters", op.kernel->name);
+        memcpy(&op.data[word], params[i], size_bytes);
+        /* In a structure, whatever is an address of the device counts as a pointer. */
+        for (; word < end; word++) {
+            if (!op.kernel->param_pointer[i] ||
+                (size_bytes > 8 && fake_memory_at(device, op.data[word], 1) == NULL))
+                continue;
+            op.pointer_words[op.pointer_count] = (uint16_t)word;
+            op.pointers[op.pointer_count++] = op.data[word];
+        }
     }
     fake.launches += stream->capture == NULL;
     fake_submit(stream, &op);

@@ -56,9 +56,9 @@
 
 enum {
     FAKE_DEVICES_MAX = 4,
-    FAKE_POINTERS_MAX = 24,
+    FAKE_POINTERS_MAX = 320,
     FAKE_PARAMS_MAX = 32,
-    FAKE_DATA_WORDS = 64,
+    FAKE_DATA_WORDS = 512,
     FAKE_LANES_MAX = 4,
     FAKE_SHARED_BYTES_MAX = 227 << 10 /* of a block on Hopper */
 };
@@ -142,6 +142,7 @@ struct fake_op {
     /* Addresses of the device that it uses: none of them may be freed before it ran. */
     unsigned pointer_count;
     unsigned long long pointers[FAKE_POINTERS_MAX];
+    uint16_t pointer_words[FAKE_POINTERS_MAX]; /* where they are in a kernel's `data` */
     const struct fake_kernel *kernel;
     struct fake_dim grid, block;
     unsigned shared_bytes;
@@ -151,7 +152,7 @@ struct fake_op {
     void (*call)(int device, void *data);
     struct fake_marker *marker;
     unsigned lane;                  /* of a graph: which of the captured streams */
-    uint64_t data[FAKE_DATA_WORDS]; /* of a kernel one per parameter */
+    uint64_t data[FAKE_DATA_WORDS]; /* a kernel's parameters, each in whole words */
 };
 
 /* Lane 0 is the stream that the capture began on; another stream takes part as soon as it waits for

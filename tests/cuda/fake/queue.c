@@ -53,18 +53,17 @@ static void kernel_run(int device, const struct fake_op *op)
 {
     void *params[FAKE_PARAMS_MAX];
     uint64_t values[FAKE_DATA_WORDS];
-    unsigned pointer = 0;
     memcpy(values, op->data, sizeof values);
-    for (unsigned i = 0; i < op->kernel->param_count; i++) {
-        params[i] = &values[i];
-        if (!op->kernel->param_pointer[i])
-            continue;
-        void *at = fake_memory_at(device, op->pointers[pointer], 1);
-        if (at == NULL && op->pointers[pointer] != 0)
-            fake_fail("%s: parameter %u is %llx, no address of device %d", op->kernel->name, i,
-                      op->pointers[pointer], device);
-        memcpy(params[i], &at, sizeof at);
-        pointer++;
+    for (size_t i = 0, word = 0; i < op->kernel->param_count; i++) {
+        params[i] = &values[word];
+        word += (op->kernel->param_bytes[i] + 7) / 8;
+    }
+    for (unsigned i = 0; i < op->pointer_count; i++) {
+        void *at = fake_memory_at(device, op->pointers[i], 1);
+        if (at == NULL && op->pointers[i] != 0)
+            fake_fail("%s: parameter %u is %llx, no address of device %d", op->kernel->name,
+                      op->pointer_words[i], op->pointers[i], device);
+        memcpy(&values[op->pointer_words[i]], &at, sizeof at);
     }
     fault_if_due(device);
     if (fake.watchdog_blocks != 0 && (uint64_t)op->grid.x * op->grid.y > fake.watchdog_blocks) {

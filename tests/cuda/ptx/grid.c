@@ -208,7 +208,8 @@ static void constants_fill(struct ptx_warp *warp)
     }
     for (uint32_t i = 0; i < kernel->base.param_count; i++) {
         uint64_t value = 0;
-        memcpy(&value, launch->params[i], kernel->param_bytes[i]);
+        memcpy(kernel->param_bytes[i] > sizeof value ? (void *)kernel->structure : &value,
+               launch->params[i], kernel->param_bytes[i]);
         register64_fill(warp, PTX_ROW_PARAMS + 2 * i, value);
     }
     for (uint32_t i = 0; i < kernel->immediate_count; i++)

@@ -59,21 +59,6 @@ static void registers_read(struct ptx_reader *reader)
     } while (ptx_accept(reader, ","));
 }
 
-uint32_t ptx_param_read(struct ptx_reader *reader)
-{
-    const uint32_t size_bytes = type_read(reader);
-    if (ptx_accept(reader, ".ptr")) {
-        (void)ptx_accept(reader, ".global");
-        ptx_expect(reader, ".align");
-        (void)ptx_number(reader);
-    }
-    const struct ptx_name name = {.text = ptx_next(reader),
-                                  .kind = PTX_PARAM,
-                                  .operand = register_rows_allocate(reader->kernel, true, 1)};
-    PTX_APPEND(reader->names, reader->name_count, name);
-    return size_bytes;
-}
-
 static void initializer_read(struct ptx_reader *reader, const struct ptx_name *name,
                              uint32_t element_bytes)
 {
@@ -107,6 +92,28 @@ static void variable_read(struct ptx_reader *reader, enum ptx_space space)
     if (ptx_accept(reader, "="))
         initializer_read(reader, &name, element_bytes);
     PTX_APPEND(reader->names, reader->name_count, name);
+}
+
+uint32_t ptx_param_read(struct ptx_reader *reader)
+{
+    if (strcmp(ptx_peek(reader), ".align") == 0) { /* A structure is read as constant memory. */
+        (void)register_rows_allocate(reader->kernel, true, 1);
+        variable_read(reader, PTX_CONST);
+        const struct ptx_variable *variable = &reader->names[reader->name_count - 1].variable;
+        reader->kernel->structure = variable->data;
+        return variable->size_bytes;
+    }
+    const uint32_t size_bytes = type_read(reader);
+    if (ptx_accept(reader, ".ptr")) {
+        (void)ptx_accept(reader, ".global");
+        ptx_expect(reader, ".align");
+        (void)ptx_number(reader);
+    }
+    const struct ptx_name name = {.text = ptx_next(reader),
+                                  .kind = PTX_PARAM,
+                                  .operand = register_rows_allocate(reader->kernel, true, 1)};
+    PTX_APPEND(reader->names, reader->name_count, name);
+    return size_bytes;
 }
 
 bool ptx_declaration_read(struct ptx_reader *reader)
@@ -170,6 +177,16 @@ static bool name_matches(const struct ptx_name *name, const char *text, uint32_t
     char *end;
     *index = strtoul(text, &end, 10);
     return *end == '\0' && *index < name->count;
+}
+
+bool ptx_param_follows(struct ptx_reader *reader)
+{
+    for (uint32_t i = 0; i < reader->name_count; i++) {
+        if (reader->names[i].kind == PTX_PARAM &&
+            strcmp(reader->names[i].text, ptx_peek(reader)) == 0)
+            return true;
+    }
+    return false;
 }
 
 struct ptx_operand ptx_operand_read(struct ptx_reader *reader, bool param)

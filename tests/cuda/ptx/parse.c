@@ -55,6 +55,11 @@ static void operands_read(struct ptx_reader *reader, struct ptx_instruction *in)
         if (ptx_accept(reader, "{")) {
             list_read(reader, &operands, false, "}");
         } else if (ptx_accept(reader, "[")) {
+            if (strncmp(in->opcode, "ld.param", 8) == 0 && !ptx_param_follows(reader)) {
+                char *opcode = ptx_new(strlen(in->opcode) + 1, 1);
+                (void)sprintf(opcode, "ld.const%s", in->opcode + 8);
+                in->opcode = opcode;
+            }
             operand_add(reader, &operands, strstr(in->opcode, ".param") != NULL);
             if (ptx_accept(reader, "+"))
                 operands.all[operands.count - 1].offset_bytes = (int32_t)ptx_number(reader);

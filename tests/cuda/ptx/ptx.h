@@ -111,6 +111,7 @@ struct ptx_kernel {
     struct ptx_usage usage;
     const char *path;
     size_t param_bytes[FAKE_PARAMS_MAX];
+    uint8_t *structure; /* the memory of the one parameter that may be a structure */
     struct ptx_instruction *code;
     struct ptx_immediate *immediates;
     struct ptx_variable variables[PTX_VARIABLES_MAX];

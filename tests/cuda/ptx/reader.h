@@ -49,6 +49,8 @@ void ptx_specials_declare(struct ptx_reader *reader);
 bool ptx_declaration_read(struct ptx_reader *reader);
 /* Reads what follows ".param", and returns the parameter's size. */
 uint32_t ptx_param_read(struct ptx_reader *reader);
+/* Whether the next token names a parameter that lives in a register. */
+bool ptx_param_follows(struct ptx_reader *reader);
 /* Reads a name or a number. `param` says whether it must be a parameter or must not be one. */
 struct ptx_operand ptx_operand_read(struct ptx_reader *reader, bool param);
 

@@ -418,7 +418,7 @@ enum gm_status gm_cuda_fuse(struct gm_steps *steps, bool tapped, struct gm_cuda_
                    steps->steps[s].kernel == GM_KERNEL_tensor_int8_128 ||
                    steps->steps[s].kernel == GM_KERNEL_tensor_int8_64;
     if (!on_cores || steps->transfer_count > 0 || steps->plan->trace == GM_TRACE_KEPT)
-        return GM_OK;
+        return gm_cuda_turns_make(steps, &out->turns, err);
     for (int attempt = tapped || steps->plan->record_count == 0 ? 2 : 0;
          attempt < 4 && out->offsets == NULL; attempt++) {
         if (steps_fuse(steps, attempt >= 2, attempt % 2 == 0, out) != GM_OK)

@@ -22,6 +22,7 @@
 #define GM_CUDA_FUSE_H
 
 #include "backend/steps.h"
+#include "backends/cuda/fuse/batch.h"
 
 /* A value may exist in several forms. In the arguments of fused steps, a form of value v has the
    number form * value_count + v. */
@@ -40,14 +41,15 @@ struct gm_cuda_fused {
        the run and for their tree nodes. */
     uint64_t late_bytes;
     uint32_t late_count;
-    uint32_t *late_roots; /* for each such late root, its index among the plan's roots */
+    uint32_t *late_roots;       /* for each such late root, its index among the plan's roots */
+    struct gm_cuda_turn *turns; /* If nothing was fused, the steps are batched in this order. */
 };
 
 /* Fusion may grow the arena and scratch memory together by this much, on top of the plan's spare
    bytes. If it needs more, fewer kernels are fused, or none. */
 enum { GM_CUDA_FUSE_SLACK_BYTES = 1 << 20 };
 
-/* Fuses the launches in `steps`. It changes nothing if they use no tensor cores, or if host
+/* Fuses the launches in `steps`. They are only batched if they use no tensor cores, or if host
    transfers or kept values depend on the plan's addresses. Call gm_cuda_fused_fini afterwards, even
    after a failure. */
 enum gm_status gm_cuda_fuse(struct gm_steps *steps, bool tapped, struct gm_cuda_fused *out,

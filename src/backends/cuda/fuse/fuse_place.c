@@ -85,5 +85,6 @@ void gm_cuda_fused_fini(struct gm_cuda_fused *fused)
 {
     gm_mem_free(fused->offsets);
     gm_mem_free(fused->late_roots);
+    gm_mem_free(fused->turns);
     *fused = (struct gm_cuda_fused){0};
 }
