@@ -15,19 +15,20 @@
 
 #define GM_ATTENTION_CHUNK 16u /* dimensions that one item accumulates */
 
+/* The bits of the argument `causal`: later keys are hidden, and `first` is to be read. */
+#define GM_ATTENTION_CAUSAL     1u
+#define GM_ATTENTION_FROM_FIRST 2u
+
 GM_FN gm_u64 gm_attention_keys(gm_u64 t_count, gm_u64 query, gm_u32 causal)
 {
-    return causal ? query + 1 : t_count;
+    return causal & GM_ATTENTION_CAUSAL ? query + 1 : t_count;
 }
-
-/* The value of the argument `causal` that says that `first` is to be read. */
-#define GM_ATTENTION_FROM_FIRST 2u
 
 /* The first key of a query in the sequence that begins at `row`. A query always sees itself. */
 GM_FN gm_u64 gm_attention_first(GM_GLOBAL const gm_u32 *first, gm_u64 row, gm_u64 query,
                                 gm_u32 causal)
 {
-    if (causal != GM_ATTENTION_FROM_FIRST)
+    if (!(causal & GM_ATTENTION_FROM_FIRST))
         return 0;
     return first[row + query] < query ? first[row + query] : query;
 }
@@ -310,7 +311,7 @@ GM_FN void gm_attention_grad_kv_item(gm_u64 count, GM_GLOBAL const float *q,
     gm_attention_chunk_begin(&c_k, chunk, head_dim);
     gm_attention_chunk_begin(&c_v, chunk, head_dim);
     for (gm_u64 head = kv_head * group; head < (kv_head + 1) * group; head++) {
-        for (gm_u64 i = causal ? key : 0; i < t_count; i++) {
+        for (gm_u64 i = causal & GM_ATTENTION_CAUSAL ? key : 0; i < t_count; i++) {
             if (key < gm_attention_first(first, row, i, causal))
                 continue;
             gm_u64 q_at = gm_attention_at(row + i, heads, head, head_dim);

@@ -117,7 +117,8 @@ GM_FN void gm_vector_attention_redo(const struct gm_vector_attention *s, gm_u64 
         gm_dot_begin(&dot);
         for (gm_u64 k = first; k < last; k++) {
             gm_u64 query = turned ? k : at, key = turned ? at : k;
-            if (key <= query && key >= gm_vector_attention_first_key(s, batch, query))
+            if ((key <= query || !s->causal) &&
+                key >= gm_vector_attention_first_key(s, batch, query))
                 gm_dot_term(&dot, k, weights[k], x[k * x_row + j]);
         }
         row[j] = gm_dot_end(&dot);
@@ -136,7 +137,7 @@ GM_FN void gm_vector_attention_product(const struct gm_vector_attention *s,
 {
     struct gm_vector_source source = {strip + first, s->strip, 1, x + first * x_row, x_row};
     gm_vector_totals(total, source, first, last);
-    if (!s->causal)
+    if (!s->causal && !s->first)
         return;
     for (gm_u32 i = 0; i < GM_VECTOR_ROWS; i++)
         gm_vector_attention_redo(s, rows.batch, rows.first + i, turned, total[i],

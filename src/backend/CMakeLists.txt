@@ -8,6 +8,7 @@ endforeach()
 gm_library(NAME gm_backend FOLDER backend
   SOURCES exec.c exec_plan.c fusion.c select.c share.c steps.c tap.c transfers.c tuning.c workspace.c
     lower/lower.c lower/lower_attention.c lower/lower_bands.c lower/lower_decode.c lower/lower_delta.c
+    lower/lower_axes.c lower/lower_channels_last.c
     lower/lower_elementwise.c lower/lower_experts.c lower/lower_gpu.c lower/lower_gpu_attention.c
     lower/lower_gpu_conv.c lower/lower_gpu_delta.c lower/lower_gpu_map.c lower/lower_gpu_matmul.c
     lower/lower_gpu_rows.c lower/lower_gpu_tensor.c lower/lower_hash.c lower/lower_image.c lower/lower_int8.c

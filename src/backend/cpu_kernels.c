@@ -3,7 +3,9 @@
 #include "backend/cpu_level.h"
 
 #include "kernels/attention.cl"
+#include "kernels/axes.cl"
 #include "kernels/causal_conv.cl"
+#include "kernels/channels_last.cl"
 #include "kernels/check.cl"
 #include "kernels/conv.cl"
 #include "kernels/decode.cl"
@@ -11,6 +13,7 @@
 #include "kernels/elementwise.cl"
 #include "kernels/embedding.cl"
 #include "kernels/experts.cl"
+#include "kernels/functions.cl"
 #include "kernels/gate.cl"
 #include "kernels/hash.cl"
 #include "kernels/int8.cl"

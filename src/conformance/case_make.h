@@ -44,5 +44,23 @@ void gm_case_make_concat_u32(struct gm_case *c);
 void gm_case_make_permute(struct gm_case *c);
 void gm_case_make_softmax(struct gm_case *c);
 void gm_case_make_log_softmax(struct gm_case *c);
+void gm_case_make_log(struct gm_case *c);
+void gm_case_make_power(struct gm_case *c);
+void gm_case_make_sine(struct gm_case *c);
+void gm_case_make_convert(struct gm_case *c);
+void gm_case_make_repeat(struct gm_case *c);
+void gm_case_make_combine(struct gm_case *c);
+void gm_case_make_keep(struct gm_case *c);
+void gm_case_make_compare(struct gm_case *c);
+void gm_case_make_sum_axis(struct gm_case *c);
+void gm_case_make_sum_cols(struct gm_case *c);
+void gm_case_make_resample(struct gm_case *c);
+void gm_case_make_conv(struct gm_case *c);
+void gm_case_make_conv_grad_x(struct gm_case *c);
+void gm_case_make_conv_grad_w(struct gm_case *c);
+void gm_case_make_max_pool(struct gm_case *c);
+void gm_case_make_max_pool_grad(struct gm_case *c);
+void gm_case_make_attention_both_ways(struct gm_case *c);
+void gm_case_make_attention_grad_both_ways(struct gm_case *c);
 
 #endif

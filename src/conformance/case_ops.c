@@ -417,6 +417,9 @@ double gm_case_fast_tolerance(const struct gm_case_op *op)
     case GM_OP_CONV2D:
     case GM_OP_CONV2D_GRAD_X:
     case GM_OP_CONV2D_GRAD_W:
+    case GM_OP_CONV:
+    case GM_OP_CONV_GRAD_X:
+    case GM_OP_CONV_GRAD_W:
         return 0x1p-6;
     case GM_OP_ATTENTION:
     case GM_OP_ATTENTION_GRAD:
@@ -561,6 +564,28 @@ const struct gm_case_op gm_case_ops[] = {
     {GM_OP_SOFTMAX_GRAD, gm_case_make_softmax, ULPS(16), false, gm_reference_softmax_grad, NULL},
     {GM_OP_SOFTMAX_GRAD, gm_case_make_log_softmax, ULPS(16), false, gm_reference_softmax_grad,
      "log_softmax_grad"},
+    {GM_OP_LOG, gm_case_make_log, ULPS(2), true, gm_reference_log, NULL},
+    {GM_OP_POWER, gm_case_make_power, ULPS(2), true, gm_reference_power, NULL},
+    {GM_OP_FLOOR, make_unary, 0, false, gm_reference_floor, NULL},
+    {GM_OP_SINE, gm_case_make_sine, ULPS(2), true, gm_reference_sine, NULL},
+    {GM_OP_CONVERT, gm_case_make_convert, 0, false, gm_reference_convert, NULL},
+    {GM_OP_REPEAT, gm_case_make_repeat, 0, true, gm_reference_repeat, NULL},
+    {GM_OP_COMBINE, gm_case_make_combine, 0, true, gm_reference_combine, NULL},
+    {GM_OP_COMBINE, gm_case_make_keep, 0, false, gm_reference_combine, "keep"},
+    {GM_OP_COMPARE, gm_case_make_compare, 0, false, gm_reference_compare, NULL},
+    {GM_OP_SUM_AXIS, gm_case_make_sum_axis, ULPS(16), true, gm_reference_sum_axis, NULL},
+    {GM_OP_SUM_COLS, gm_case_make_sum_cols, ULPS(16), true, gm_reference_sum_cols, NULL},
+    {GM_OP_RESAMPLE, gm_case_make_resample, ULPS(64), false, gm_reference_resample, NULL},
+    {GM_OP_CONV, gm_case_make_conv, ULPS(16), true, gm_reference_conv, NULL},
+    {GM_OP_CONV_GRAD_X, gm_case_make_conv_grad_x, ULPS(16), true, gm_reference_conv_grad_x, NULL},
+    {GM_OP_CONV_GRAD_W, gm_case_make_conv_grad_w, ULPS(16), false, gm_reference_conv_grad_w, NULL},
+    {GM_OP_MAX_POOL, gm_case_make_max_pool, 0, true, gm_reference_max_pool, NULL},
+    {GM_OP_MAX_POOL_GRAD, gm_case_make_max_pool_grad, ULPS(2), false, gm_reference_max_pool_grad,
+     NULL},
+    {GM_OP_ATTENTION, gm_case_make_attention_both_ways, ULPS(16), true, gm_reference_attention,
+     "attention_both_ways"},
+    {GM_OP_ATTENTION_GRAD, gm_case_make_attention_grad_both_ways, ULPS(32), false,
+     gm_reference_attention_grad, "attention_grad_both_ways"},
 };
 
 const uint32_t gm_case_op_count = sizeof gm_case_ops / sizeof *gm_case_ops;

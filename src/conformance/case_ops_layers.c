@@ -80,15 +80,16 @@ void gm_case_make_attention_grad(struct gm_case *c)
 
 /* ---- attention with a first key for each query ---- */
 
-static struct gm_edge_attention first_shape(struct gm_case *c)
+static struct gm_edge_attention first_shape(struct gm_case *c, bool causal)
 {
-    /* batch, positions, heads, kv_heads, head_dim */
+    /* batch, positions, heads, kv_heads, head_dim. The last is slow, and rare unless causal. */
     static const uint64_t edges[][5] = {{2, 131, 2, 1, 64}, {1, 70, 2, 1, 256}, {1, 200, 1, 1, 128},
                                         {3, 65, 4, 2, 8},   {1, 1100, 2, 1, 8}, {2, 257, 1, 1, 24},
                                         {1, 4200, 1, 1, 8}};
     if (!gm_case_is_edge(c))
         return attention_shape(c);
-    const uint64_t *e = edges[c->seed % (sizeof edges / sizeof *edges)];
+    const bool may_be_last = causal || c->seed % 28 == 27;
+    const uint64_t *e = edges[c->seed % (sizeof edges / sizeof *edges - !may_be_last)];
     return (struct gm_edge_attention){
         .batch = e[0], .t_count = e[1], .heads = e[2], .kv_heads = e[3], .head_dim = e[4]};
 }
@@ -147,13 +148,18 @@ static void first_input(struct gm_case *c, uint64_t batch, uint64_t t_count)
         plant_infinities(c);
 }
 
-static void attention_first(struct gm_case *c, const struct gm_edge_attention *s)
+static void attention_first(struct gm_case *c, bool gradient, bool causal)
 {
-    first_input(c, s->batch, s->t_count);
-    gm_case_attr(c, s->heads);
-    gm_case_attr(c, s->kv_heads);
-    gm_case_attr(c, 1);
-    gm_case_attr_f32(c, 1.0f / sqrtf((float)s->head_dim));
+    const struct gm_edge_attention s = first_shape(c, causal);
+    if (gradient)
+        attention_grad_inputs(c, s);
+    else
+        attention_qkv(c, &s);
+    first_input(c, s.batch, s.t_count);
+    gm_case_attr(c, s.heads);
+    gm_case_attr(c, s.kv_heads);
+    gm_case_attr(c, causal);
+    gm_case_attr_f32(c, 1.0f / sqrtf((float)s.head_dim));
 }
 
 void gm_case_make_attention_next_first(struct gm_case *c)
@@ -166,16 +172,23 @@ void gm_case_make_attention_next_first(struct gm_case *c)
 
 void gm_case_make_attention_first(struct gm_case *c)
 {
-    struct gm_edge_attention s = first_shape(c);
-    attention_qkv(c, &s);
-    attention_first(c, &s);
+    attention_first(c, false, true);
 }
 
 void gm_case_make_attention_grad_first(struct gm_case *c)
 {
-    struct gm_edge_attention s = first_shape(c);
-    attention_grad_inputs(c, s);
-    attention_first(c, &s);
+    attention_first(c, true, true);
+}
+
+/* Without the causal mask, a query also sees the keys after it. */
+void gm_case_make_attention_both_ways(struct gm_case *c)
+{
+    attention_first(c, false, false);
+}
+
+void gm_case_make_attention_grad_both_ways(struct gm_case *c)
+{
+    attention_first(c, true, false);
 }
 
 struct conv_shape {

@@ -78,11 +78,39 @@ static void columns(struct gm_gen *gen)
     gm_gen_keep(gen, gm_gen_node(gen, GM_OP_CONCAT_COLS, 3, (gm_value[]){x1, x0, x1}, NULL));
 }
 
+/* Each row of x meets one number, a fresh row or a mask, and is then summed or resampled. */
+static void axes(struct gm_gen *gen, gm_value x, uint64_t rows, uint64_t cols)
+{
+    const uint64_t narrow = gm_gen_random(gen, 2), shape[] = {rows, cols}, line[] = {1, cols};
+    const uint64_t how[] = {narrow ? 1 : rows, 1, narrow, gm_gen_random(gen, 2)};
+    const gm_value v = gm_gen_fresh(gen, 1, narrow ? &rows : &cols);
+    const gm_value mask =
+        gm_gen_node(gen, GM_OP_COMPARE, 2, (gm_value[]){x, v}, (uint64_t[]){how[0], 1, narrow, 4});
+    x = gm_gen_node(gen, GM_OP_COMBINE, 2, (gm_value[]){x, v}, how);
+    gm_gen_sink(gen, mask);
+    if (narrow) {
+        x = gm_gen_tame(gen, gm_gen_node(gen, GM_OP_SUM_COLS, 1, &x, NULL), cols);
+        gm_gen_keep(gen, gm_builder_node(gen->builder, GM_OP_REPEAT, 1, &x, how, 2, shape));
+        return;
+    }
+    /* The tables say that every row is the one row of sums. */
+    const uint64_t zero = f32(0), tables[][2] = {{rows, 2}, {1, 2}};
+    gm_value inputs[] = {gm_builder_node(gen->builder, GM_OP_SUM_AXIS, 1, &x, how, 2, line), 0, 0};
+    for (int i = 0; i < 2; i++)
+        inputs[1 + i] = gm_builder_node(gen->builder, GM_OP_FILL, 0, NULL, &zero, 2, tables[i]);
+    gm_gen_sink(gen, gm_builder_node(gen->builder, GM_OP_RESAMPLE, 3, inputs, &how[1], 2, shape));
+    gm_gen_keep(gen, gm_gen_tame(gen, inputs[0], rows));
+}
+
 static void rows(struct gm_gen *gen)
 {
     gm_value x = gm_gen_pick(gen);
     struct gm_tensor_desc desc = gm_gen_desc(gen, x);
     uint64_t cols = gm_tensor_cols(&desc);
+    if (cols % 3 == 0) {
+        axes(gen, x, gm_tensor_rows(&desc), cols);
+        return;
+    }
     if (gm_gen_random(gen, 2) == 0) {
         gm_gen_keep(gen, gm_gen_node(gen, GM_OP_ADD_ROW, 2,
                                      (gm_value[]){x, gm_gen_fresh(gen, 1, &cols)}, NULL));
@@ -107,6 +135,18 @@ static void quantize(struct gm_gen *gen, gm_value x, gm_value y)
                                      desc.dims));
 }
 
+/* The sigmoid keeps the logarithm and the root away from 0. */
+static gm_value functions(struct gm_gen *gen, gm_value x)
+{
+    const uint64_t cosine = gm_gen_random(gen, 2), exponent = f32(cosine ? 0.5F : 1.5F), whole = 1;
+    const gm_value floors = gm_gen_node(gen, GM_OP_FLOOR, 1, &x, NULL);
+    gm_gen_sink(gen, gm_gen_node(gen, GM_OP_CONVERT, 1, &floors, &whole));
+    x = gm_gen_node(gen, GM_OP_SINE, 1, &x, &cosine);
+    x = gm_gen_node(gen, GM_OP_SIGMOID, 1, &x, NULL);
+    x = gm_gen_node(gen, GM_OP_POWER, 1, &x, &exponent);
+    return gm_gen_node(gen, GM_OP_LOG, 1, &x, NULL);
+}
+
 static void activation(struct gm_gen *gen)
 {
     static const enum gm_op OPS[] = {GM_OP_RELU, GM_OP_GELU, GM_OP_GELU_TANH, GM_OP_SILU};
@@ -114,6 +154,8 @@ static void activation(struct gm_gen *gen)
     const uint64_t extra = gm_gen_random(gen, 8);
     if (extra == 1)
         quantize(gen, gen->pool[0], x);
+    if (extra == 2)
+        x = functions(gen, x);
     if (extra == 0) {
         uint64_t stream = gm_gen_random(gen, 1000);
         gm_value inputs[] = {x, gen->seed};
@@ -302,7 +344,7 @@ static void attention(struct gm_gen *gen)
     if (head_dim == 5 || head_dim == 16)
         delta_rule(gen, inputs[0], heads, kv_heads);
     if (gm_gen_random(gen, 3) != 0) {
-        const bool masked = attrs[2] != 0 && q[1] % 2 != 0;
+        const bool masked = q[1] % 2 != 0;
         if (masked)
             inputs[3] = gm_builder_node(gen->builder, GM_OP_IOTA, 0, NULL, &head_dim, 2, q);
         gm_gen_keep(gen, gm_gen_node(gen, GM_OP_ATTENTION, masked ? 4 : 3, inputs, attrs));
@@ -319,11 +361,30 @@ static void attention(struct gm_gen *gen)
     gm_gen_sink(gen, gm_gen_node(gen, GM_OP_ATTENTION_NEXT, 6, behind, next)); /* no gradient */
 }
 
+static void channels_last(struct gm_gen *gen, gm_value x, const uint64_t dims[4])
+{
+    const uint64_t groups = gm_gen_random(gen, 2) == 0 ? 1 : dims[3];
+    const uint64_t stride = 1 + gm_gen_random(gen, 2), dilation = 1 + gm_gen_random(gen, 2);
+    const uint64_t w[] = {groups * gm_gen_size(gen, 3), dims[3] / groups, 3, 3};
+    const uint64_t conv[] = {1, 1, dilation, dilation, dilation, dilation, groups};
+    const uint64_t pool[] = {stride, stride, 1, 1, 3, 3};
+    const uint64_t y[] = {dims[0], (dims[1] - 1) / stride + 1, (dims[2] - 1) / stride + 1, dims[3]};
+    x = gm_builder_node(gen->builder, GM_OP_MAX_POOL, 1, &x, pool, 4, y);
+    gm_gen_sink(gen, x + 1);
+    const gm_value inputs[] = {x, gm_gen_fresh(gen, 4, w), gm_gen_fresh(gen, 1, w)};
+    x = gm_gen_node(gen, GM_OP_CONV, 2 + (uint32_t)gm_gen_random(gen, 2), inputs, conv);
+    gm_gen_keep(gen, gm_gen_tame(gen, x, 9 * w[1]));
+}
+
 static void image(struct gm_gen *gen)
 {
     uint64_t x_dims[] = {gm_gen_size(gen, 3), gm_gen_size(gen, 5), 4 + gm_gen_size(gen, 13),
                          4 + gm_gen_size(gen, 13)};
     gm_value x = gm_gen_fresh(gen, 4, x_dims);
+    if (x_dims[2] % 3 == 0) {
+        channels_last(gen, x, x_dims);
+        return;
+    }
     if (gm_gen_random(gen, 2) == 0) {
         uint64_t window[] = {1 + gm_gen_random(gen, 3), 1 + gm_gen_random(gen, 3),
                              1 + gm_gen_random(gen, 3), 1 + gm_gen_random(gen, 3)};

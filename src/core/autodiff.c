@@ -32,7 +32,7 @@ static bool is_f32(const struct walk *walk, gm_value value)
 
 static bool depends_input(const struct walk *walk, const struct gm_node *node)
 {
-    for (uint32_t i = 0; i < node->input_count; i++)
+    for (uint32_t i = 0; i < node->input_count && !gm_op_find(node->op)->stops_gradient; i++)
         if (walk->depends[node->inputs[i]])
             return true;
     return false;
@@ -66,7 +66,7 @@ static void mark(struct walk *walk, gm_value loss, uint32_t wanted_count, const 
     }
     walk->influences[loss] = true;
     for (uint32_t n = walk->node_count; n-- > 0;) {
-        if (!influences_output(walk, &nodes[n]))
+        if (!influences_output(walk, &nodes[n]) || gm_op_find(nodes[n].op)->stops_gradient)
             continue;
         for (uint32_t i = 0; i < nodes[n].input_count; i++)
             if (is_f32(walk, nodes[n].inputs[i]))

@@ -1,11 +1,13 @@
 #include "core/commit_reach.h"
+#include "base/mem.h"
 
 #include <assert.h>
 
 #include "base/bytes.h"
+#include "core/ops/node_window.h"
 #include "trust/merkle/tile.h"
 
-enum { SIBLING_BYTES = 32, CHUNK_ELEMENTS = GM_TILE_BYTES / 4 };
+enum { CHUNK_ELEMENTS = GM_TILE_BYTES / 4 };
 
 static const struct gm_reach_need NOTHING = {GM_REACH_NONE, 0, 1};
 
@@ -260,6 +262,44 @@ static struct gm_reach_need conv(const struct gm_program *program, const struct 
     return is_image ? part(GM_REACH_WHOLE, 1, desc->dims[0]) : once(GM_REACH_WHOLE);
 }
 
+/* A tile reads a few runs of pixels for each row of the kernel, in the channels of its groups. The
+   weights' gradient reads some channels of all pixels. */
+static struct gm_reach_need channels_last(const struct gm_program *program,
+                                          const struct gm_node *node, enum gm_reach reach,
+                                          uint32_t slot)
+{
+    const struct gm_tensor_desc *values = program->values;
+    const struct gm_window s =
+        gm_node_window(node, &values[node->inputs[0]], &values[node->inputs[node->input_count > 1]],
+                       &values[node->output_first]);
+    if (slot >= node->input_count)
+        return NOTHING;
+    if (node->op == GM_OP_CONV_GRAD_W)
+        return times(GM_REACH_COLUMNS, slot == 0 ? 2 : 1);
+    if (slot > 0 && node->op != GM_OP_MAX_POOL_GRAD)
+        return once(GM_REACH_WHOLE);
+    if (reach == GM_REACH_COLUMNS || reach == GM_REACH_WHOLE)
+        return once(reach);
+    return times(s.groups == s.c ? reach : GM_REACH_ROWS, 2 * (uint64_t)s.kh);
+}
+
+/* Rows of a sum or of a resampling read all rows of their part of x, which the axis runs through.
+ */
+static struct gm_reach_need along_axis(const struct gm_program *program, const struct gm_node *node,
+                                       enum gm_reach reach, uint32_t slot)
+{
+    if (slot > 0)
+        return slot == 1 && node->op == GM_OP_RESAMPLE ? once(GM_REACH_WHOLE) : NOTHING;
+    if (reach == GM_REACH_COLUMNS || reach == GM_REACH_WHOLE)
+        return once(reach);
+    const uint64_t part_rows = node->op == GM_OP_RESAMPLE
+                                   ? program->values[node->inputs[1]].dims[0] * node->attrs[0]
+                                   : node->attrs[GM_BROADCAST_INNER];
+    return part(reach == GM_REACH_TILE ? GM_REACH_COLUMNS : GM_REACH_WHOLE,
+                gm_u64_divide_up(GM_TILE_SIDE, part_rows),
+                gm_tensor_rows(&program->values[node->output_first]) / part_rows);
+}
+
 /* A tile reads the tokens of one chunk, of one head or of those that share a key head. */
 static struct gm_reach_need delta_rule(const struct gm_program *program, const struct gm_node *node,
                                        uint32_t slot)
@@ -349,6 +389,10 @@ bool gm_reach_is_elementwise(enum gm_op op)
     case GM_OP_EXP:
     case GM_OP_TANH:
     case GM_OP_TANH_GRAD:
+    case GM_OP_LOG:
+    case GM_OP_POWER:
+    case GM_OP_FLOOR:
+    case GM_OP_SINE:
         return true;
     default:
         return false;
@@ -390,6 +434,13 @@ static struct gm_reach_need gathered(const struct gm_node *node, enum gm_reach r
         return slot < node->input_count ? once(GM_REACH_WHOLE) : NOTHING;
     case GM_OP_SUM_ROWS:
         return slot == 0 ? sums_of_columns(reach) : NOTHING;
+    case GM_OP_REPEAT:
+    case GM_OP_COMBINE:
+    case GM_OP_COMPARE:
+        if (slot + 1 == node->input_count && node->attrs[GM_BROADCAST_NARROW] != 0)
+            return number_per_row(reach);
+        return by_position(node, reach, slot);
+    case GM_OP_SUM_COLS:
     case GM_OP_ARGMAX:
         return slot == 0 ? sums_of_rows(reach) : NOTHING;
     case GM_OP_MIDDLE:
@@ -402,6 +453,30 @@ static struct gm_reach_need gathered(const struct gm_node *node, enum gm_reach r
         return slot < 2 ? embedding_grad(reach, slot) : NOTHING;
     default:
         return by_position(node, reach, slot);
+    }
+}
+
+static struct gm_reach_need of_images(const struct gm_program *program, const struct gm_node *node,
+                                      enum gm_reach reach, uint32_t slot)
+{
+    switch (node->op) {
+    case GM_OP_CONV2D:
+    case GM_OP_CONV2D_GRAD_X:
+    case GM_OP_CONV2D_GRAD_W:
+        return slot < node->input_count ? conv(program, node, slot) : NOTHING;
+    case GM_OP_MAX_POOL2D:
+        return slot == 0 ? times(reach, node->attrs[0] * node->attrs[1]) : NOTHING;
+    case GM_OP_CONV:
+    case GM_OP_CONV_GRAD_X:
+    case GM_OP_CONV_GRAD_W:
+    case GM_OP_MAX_POOL:
+    case GM_OP_MAX_POOL_GRAD:
+        return channels_last(program, node, reach, slot);
+    case GM_OP_SUM_AXIS:
+    case GM_OP_RESAMPLE:
+        return along_axis(program, node, reach, slot);
+    default:
+        return gathered(node, reach, slot);
     }
 }
 
@@ -423,10 +498,6 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
     case GM_OP_ATTENTION:
     case GM_OP_ATTENTION_GRAD:
         return attention(program, node, output, slot);
-    case GM_OP_CONV2D:
-    case GM_OP_CONV2D_GRAD_X:
-    case GM_OP_CONV2D_GRAD_W:
-        return slot < node->input_count ? conv(program, node, slot) : NOTHING;
     case GM_OP_CAUSAL_CONV:
     case GM_OP_CAUSAL_CONV_GRAD_X:
     case GM_OP_CAUSAL_CONV_GRAD_W:
@@ -469,57 +540,7 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
         return slot == 0 ? pack_int4(&program->values[node->inputs[0]], reach) : NOTHING;
     case GM_OP_UNPACK_INT4:
         return slot == 0 ? unpack_int4(&program->values[node->output_first], reach) : NOTHING;
-    case GM_OP_MAX_POOL2D:
-        return slot == 0 ? times(reach, node->attrs[0] * node->attrs[1]) : NOTHING;
     default:
-        return gathered(node, reach, slot);
+        return of_images(program, node, reach, slot);
     }
-}
-
-/* ---- sizes ---- */
-
-static uint64_t depth(uint64_t count)
-{
-    uint64_t levels = 0;
-    while (count > 1) {
-        count = (count + 1) / 2;
-        levels++;
-    }
-    return levels;
-}
-
-uint64_t gm_reach_bytes(const struct gm_tensor_desc *desc, enum gm_reach reach)
-{
-    struct gm_tile_layout layout = gm_tensor_layout_of(desc);
-    const uint64_t path_bytes = depth(layout.tile_count) * SIBLING_BYTES;
-    uint64_t strip_bytes = gm_tensor_cols(desc) * GM_TILE_SIDE * gm_dtype_size_bytes(desc->dtype);
-    if (reach == GM_REACH_NONE)
-        return 0;
-    if (reach == GM_REACH_WHOLE || layout.tile_count <= 1 || desc->rank == 1)
-        return reach == GM_REACH_TILE ? GM_TILE_BYTES + path_bytes : layout.blob_bytes;
-    if (reach == GM_REACH_TILE)
-        return GM_TILE_BYTES + path_bytes;
-    if (!layout.tiled) /* narrow rows lie side by side */
-        return reach == GM_REACH_COLUMNS || strip_bytes > layout.blob_bytes
-                   ? layout.blob_bytes
-                   : strip_bytes + GM_TILE_BYTES + path_bytes;
-    if (reach == GM_REACH_ROWS)
-        return layout.tile_columns * GM_TILE_BYTES + path_bytes;
-    return layout.tile_count / layout.tile_columns *
-           (GM_TILE_BYTES + depth(layout.tile_columns) * SIBLING_BYTES);
-}
-
-uint64_t gm_reach_elements(const struct gm_tensor_desc *desc, enum gm_reach reach)
-{
-    uint64_t all = gm_tensor_count(desc);
-    uint64_t cols = gm_tensor_cols(desc);
-    uint64_t rows = all / cols;
-    uint64_t some = all;
-    if (reach == GM_REACH_TILE)
-        some = CHUNK_ELEMENTS;
-    else if (reach == GM_REACH_ROWS)
-        some = rows > GM_TILE_SIDE ? cols * GM_TILE_SIDE : all;
-    else if (reach == GM_REACH_COLUMNS)
-        some = cols > GM_TILE_SIDE ? rows * GM_TILE_SIDE : all;
-    return some < all ? some : all;
 }

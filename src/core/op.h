@@ -27,6 +27,9 @@ enum { GM_CACHED_HEADS, GM_CACHED_KV_HEADS, GM_CACHED_SCALE, GM_CACHED_WINDOW, G
 /* These are permute's attributes. */
 enum { GM_PERMUTE_ROWS, GM_PERMUTE_COLS, GM_PERMUTE_INNER };
 
+/* These are the attributes of repeat, combine and compare. sum_axis has the first two. */
+enum { GM_BROADCAST_COUNT, GM_BROADCAST_INNER, GM_BROADCAST_NARROW, GM_BROADCAST_HOW };
+
 /* learning_rate's attribute `kind`; numbers are stable. */
 enum gm_schedule { GM_SCHEDULE_CONSTANT, GM_SCHEDULE_LINEAR, GM_SCHEDULE_COSINE };
 
@@ -67,9 +70,10 @@ struct gm_op_desc {
     uint32_t input_count_max;
     uint32_t output_count;
     uint32_t attr_count;
-    bool has_dims; /* after the attributes stand 1 to 8 dimensions of the output */
-    bool heavy;    /* matmul, attention, convolution: the dear work of an audit group */
-    bool planned;  /* of op_plan.def: it has no shape rule, and no program may hold it */
+    bool has_dims;       /* after the attributes stand 1 to 8 dimensions of the output */
+    bool heavy;          /* matmul, attention, convolution: the dear work of an audit group */
+    bool stops_gradient; /* Its outputs count as constants, whatever they are computed from. */
+    bool planned;        /* of op_plan.def: it has no shape rule, and no program may hold it */
     /* Output j may take the place of input inplace[j] - 1 when that dies here; 0: never. Kernels of
        such operations read element i of that input before they write element i of the output, and
        not after. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "core/ops/node_window.h"
 #include "kernels/num/tc.h"
 
 struct gm_program *gm_program_new(uint32_t input_count, uint32_t node_count, uint32_t output_count,
@@ -135,7 +136,9 @@ void gm_program_profile_set(struct gm_program *program, enum gm_profile profile)
     routers_find(program);
     for (uint32_t n = 0; n < program->node_count; n++) {
         struct gm_node *node = &program->nodes[n];
-        node->tc = gm_op_multiplies(node->op) ? gm_profile_tc(program->profile) : 0;
+        const bool rounds =
+            gm_op_multiplies(node->op) && !gm_node_is_depthwise(node, program->values);
+        node->tc = rounds ? gm_profile_tc(program->profile) : 0;
         node->int8 = is_int8(program, node);
     }
 }

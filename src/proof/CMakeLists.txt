@@ -25,6 +25,7 @@ gm_library(NAME gm_proof FOLDER proof
     cone/cone_want.c
     fraud/fraud_file.c fraud/fraud_known.c fraud/fraud_make.c fraud/fraud_piece.c fraud/fraud_verify.c
     part/part.c part/part_attention.c part/part_attention_grad.c part/part_causal_conv.c part/part_conv.c
+    part/part_axes.c part/part_channels_last.c
     part/part_delta.c part/part_elementwise.c part/part_embedding.c part/part_experts.c part/part_heads.c
     part/part_int4.c part/part_loss.c part/part_matmul.c part/part_mix.c part/part_move.c part/part_norm.c
     part/part_optimizer.c part/part_permute.c part/part_planes.c part/part_pool.c part/part_reduce.c part/part_rope.c

@@ -83,6 +83,11 @@ static struct gm_stages sum_of(const struct gm_node *node, const struct gm_tenso
                                   .stage_terms = STAGE_TERMS,
                                   .terms = gm_tensor_count(x),
                                   .answer = gm_stages_embedding_grad};
+    case GM_OP_CONV_GRAD_W:
+        return (struct gm_stages){.state_words = 1,
+                                  .stage_terms = STAGE_TERMS,
+                                  .terms = gm_tensor_rows(x),
+                                  .answer = gm_stages_conv_grad_w};
     case GM_OP_ATTENTION:
         return attention_stages(node, x, output);
     case GM_OP_ATTENTION_GRAD:
@@ -105,8 +110,8 @@ struct gm_stages gm_stages_of(const struct gm_program *program, gm_value value)
     const struct gm_node *node = gm_program_writer(program, value);
     if (node->input_count == 0)
         return (struct gm_stages){0};
-    struct gm_stages s =
-        sum_of(node, &program->values[node->inputs[0]], value - node->output_first);
+    const gm_value summed = node->inputs[node->op == GM_OP_CONV_GRAD_W];
+    struct gm_stages s = sum_of(node, &program->values[summed], value - node->output_first);
     if (s.terms <= s.stage_terms)
         return (struct gm_stages){0};
     bool by_heads = node->op == GM_OP_ATTENTION_GRAD && value != node->output_first;

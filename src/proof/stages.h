@@ -11,6 +11,7 @@ gm_part_rule gm_stages_matmul;
 gm_part_rule gm_stages_sum_rows;
 gm_part_rule gm_stages_norm_grad_w; /* of both norms */
 gm_part_rule gm_stages_embedding_grad;
+gm_part_rule gm_stages_conv_grad_w;
 gm_part_rule gm_stages_attention;
 gm_part_rule gm_stages_attention_grad;
 gm_part_rule gm_stages_cross_entropy;

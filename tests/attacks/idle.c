@@ -25,6 +25,11 @@ static uint32_t zeroing_operands_mask(const struct gm_node *node)
     case GM_OP_MUL:
     case GM_OP_SCALE_BY:
     case GM_OP_MATMUL:
+    case GM_OP_COMBINE:
+    case GM_OP_RESAMPLE:
+    case GM_OP_CONV:
+    case GM_OP_CONV_GRAD_X:
+    case GM_OP_CONV_GRAD_W:
     case GM_OP_CONV2D:
     case GM_OP_CONV2D_GRAD_X:
     case GM_OP_CONV2D_GRAD_W:
@@ -56,6 +61,7 @@ static uint32_t zeroing_operands_mask(const struct gm_node *node)
         return 1 | 2 | 4;
     case GM_OP_ROUTE_GRAD:
     case GM_OP_EMBEDDING_GRAD:
+    case GM_OP_MAX_POOL_GRAD:
     case GM_OP_MAX_POOL2D_GRAD:
         return 2;
     case GM_OP_ATTENTION:

@@ -1,6 +1,6 @@
 #include <stdatomic.h>
 
-#include "base/parallel.h"
+#include "base/os/parallel.h"
 #include "gm_test.h"
 
 enum { ITEMS = 1000 };

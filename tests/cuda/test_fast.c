@@ -272,8 +272,8 @@ static void check_attention(struct gm_device *device, struct gm_device *referenc
     attention_run(reference, program, GM_PROFILE_EXACT, in, want);
     uint64_t kernels = cuda_counter("kernels");
     attention_run(device, program, GM_PROFILE_FAST, in, got);
-    /* attention, its dots, dq, dk and dv; six times whether all is finite */
-    cr_assert_eq(cuda_counter("kernels") - kernels, 4 + ATTENTION_OUTPUTS);
+    /* attention, its dots, dq, dk and dv; then whether all outputs are finite */
+    cr_assert_eq(cuda_counter("kernels") - kernels, 4 + 1);
     for (uint32_t j = 0; j < ATTENTION_OUTPUTS; j++) {
         expect_attention_close(s, program->outputs[j].name, &want[j], &got[j]);
         gm_mem_free(want[j].data);

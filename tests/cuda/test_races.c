@@ -24,7 +24,7 @@ static void run_case(struct gm_device *device, const struct gm_case_op *op, uint
 
 static bool is_tiled(enum gm_op op)
 {
-    return op == GM_OP_MATMUL || op == GM_OP_CONV2D || op == GM_OP_ATTENTION ||
+    return op == GM_OP_MATMUL || op == GM_OP_CONV2D || op == GM_OP_CONV || op == GM_OP_ATTENTION ||
            op == GM_OP_ATTENTION_GRAD;
 }
 

@@ -96,6 +96,10 @@ static void expect_convolutions(const char *capability, enum gm_profile native)
     expect_exact(device, native, "conv2d_grad_x");
     expect_exact(device, native, "conv2d_grad_w");
     cr_assert_gt(cuda_counter("gm_k_tensor_windows") - before, 2 * once);
+    expect_exact(device, native, "conv");
+    expect_exact(device, native, "conv_grad_x");
+    expect_exact(device, native, "conv_grad_w");
+    cr_assert_gt(cuda_counter("gm_k_tensor_window_tiles"), 0);
     device->ops->close(device);
 }
 

@@ -162,6 +162,34 @@ static uint64_t cached_attention_bytes(const struct launch *l)
            (reads_cache ? keys * half_row_bytes + gm_tensor_size_bytes(q) : 0);
 }
 
+/* Returns the traffic of a kernel that convolves or unfolds, or 0 for any other kernel. */
+static uint64_t conv_bytes(const struct launch *l)
+{
+    const enum gm_kernel kernel = l->step->kernel;
+    if (kernel == GM_KERNEL_tensor_windows) /* Each part is taken to read the whole image. */
+        return argument_bytes(l, 0) + operand_bytes(l->args[17].number, l->args[19].number);
+    if (kernel != GM_KERNEL_window_tiles && kernel != GM_KERNEL_tensor_window_tiles)
+        return 0;
+    /* The chains of a weight's gradient are written for each segment, and then read again. */
+    const uint64_t segments =
+        gm_lower_segments(gm_tensor_rows(&l->program->values[l->node->inputs[1]]));
+    const uint64_t chains = gm_tensor_size_bytes(&l->program->values[l->node->output_first]);
+    return tensors_bytes(l, 0) + (l->args[3].kind == GM_STEP_VALUE ? 0 : 2 * segments * chains);
+}
+
+/* Returns the FLOPs of a launch of a convolution with the channels first. It may have only some
+   segments of the terms. */
+static uint64_t conv2d_flops(const struct launch *l)
+{
+    const struct gm_step_arg *segments = l->args + l->step->arg_count - 2;
+    const uint64_t all = gm_node_flops(l->program, l->node);
+    const uint64_t terms = all / 2 / gm_tensor_count(&l->program->values[l->node->output_first]);
+    const uint64_t own = gm_u64_saturating_sub(terms, segments[1].number * GM_DOT_SEGMENT);
+    return segments->number == 0
+               ? all
+               : all / gm_u64_max(terms, 1) * gm_u64_min(own, segments->number * GM_DOT_SEGMENT);
+}
+
 static uint64_t launch_traffic_bytes(const struct launch *l)
 {
     const struct gm_step_arg *a = l->args;
@@ -290,6 +318,12 @@ static uint64_t flops_of(const struct launch *l)
         return attention_flops(l, 17);
     case GM_KERNEL_tensor_attention_grad_kv_512:
         return attention_flops(l, 26);
+    case GM_KERNEL_conv_128:
+    case GM_KERNEL_conv_64:
+    case GM_KERNEL_conv_32:
+        return conv2d_flops(l);
+    case GM_KERNEL_window_tiles:
+    case GM_KERNEL_tensor_window_tiles:
     case GM_KERNEL_tensor_experts:
         return gm_node_flops(l->program, l->node);
     case GM_KERNEL_attention_tile_max:
@@ -322,8 +356,9 @@ static uint64_t flops_of(const struct launch *l)
 static void launch_add(struct traffic *traffic, const struct launch *l, bool joins,
                        const struct traffic_options *options)
 {
-    const uint64_t bytes =
-        l->node->op == GM_OP_ATTENTION_CACHED ? cached_attention_bytes(l) : launch_traffic_bytes(l);
+    const uint64_t bytes = l->node->op == GM_OP_ATTENTION_CACHED ? cached_attention_bytes(l)
+                           : conv_bytes(l) > 0                   ? conv_bytes(l)
+                                                                 : launch_traffic_bytes(l);
     const struct traffic_launch one = {l->step, bytes, hashed_bytes_of(l), flops_of(l), joins};
     traffic->launches += !joins;
     traffic->bytes += one.bytes;

@@ -37,7 +37,7 @@ static void append_shape(struct gm_lowering *l, const struct shape *s)
     gm_lower_u64(l, s->heads);
     gm_lower_u64(l, s->kv_heads);
     gm_lower_u64(l, s->head_dim);
-    gm_lower_u32(l, gm_node_has_first(l->node) ? GM_ATTENTION_FROM_FIRST : causal);
+    gm_lower_u32(l, causal | (gm_node_has_first(l->node) ? GM_ATTENTION_FROM_FIRST : 0));
     gm_lower_attr_f32(l, SCALE);
     append_last_input(l);
 }

@@ -28,6 +28,7 @@ gm_lower_gpu_rule gm_lower_gpu_cross_entropy;
 gm_lower_gpu_rule gm_lower_gpu_cross_entropy_grad;
 gm_lower_gpu_rule gm_lower_gpu_embedding_grad;
 gm_lower_gpu_rule gm_lower_gpu_delta_rule; /* and the gradients of q, k and v */
+gm_lower_gpu_rule gm_lower_gpu_conv;       /* and its gradients, on tensor cores too */
 gm_lower_gpu_rule gm_lower_gpu_conv2d;
 gm_lower_gpu_rule gm_lower_gpu_conv2d_grad_x;
 gm_lower_gpu_rule gm_lower_gpu_conv2d_grad_w;

@@ -282,7 +282,8 @@ static void append_tensor_shape(struct gm_lowering *l, const struct shape *s)
     gm_lower_u32(l, (uint32_t)s->heads);
     gm_lower_u32(l, (uint32_t)s->kv_heads);
     gm_lower_u32(l, (uint32_t)s->head_dim);
-    gm_lower_u32(l, gm_node_has_first(l->node) ? TENSOR_FIRST : l->node->attrs[CAUSAL] != 0);
+    gm_lower_u32(l,
+                 (gm_node_has_first(l->node) ? TENSOR_FIRST : 0) | (l->node->attrs[CAUSAL] != 0));
     gm_lower_attr_f32(l, SCALE);
 }
 

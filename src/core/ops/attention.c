@@ -33,8 +33,6 @@ static enum gm_status want_first(const struct gm_op_desc *desc, const struct gm_
     if (call->input_count == desc->input_count_min)
         return GM_OK;
     struct gm_tensor_desc first = gm_tensor_desc_make(GM_DTYPE_U32, 2, call->inputs[Q].dims);
-    GM_TRY(gm_rule_want_attr(desc, call, CAUSAL, call->attrs[CAUSAL] != 0, err,
-                             "1 with the operand first"));
     return gm_rule_want_desc(desc, call, desc->input_count_min, &first, err);
 }
 

@@ -34,6 +34,11 @@ ELEMENTWISE(softplus, 1)
 ELEMENTWISE(exp, 1)
 ELEMENTWISE(tanh, 1)
 ELEMENTWISE(tanh_grad, 2)
+ELEMENTWISE(log, 1)
+ELEMENTWISE(power, 1)
+ELEMENTWISE(floor, 1)
+ELEMENTWISE(sine, 1)
+ELEMENTWISE(convert, 1)
 
 void gm_part_scale_by(struct gm_part *part)
 {

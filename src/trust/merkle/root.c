@@ -1,6 +1,6 @@
 #include "trust/merkle/root.h"
 
-#include "base/parallel.h"
+#include "base/os/parallel.h"
 #include <assert.h>
 
 #include "trust/blake3/blake3.h"

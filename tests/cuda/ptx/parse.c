@@ -57,7 +57,7 @@ static void operands_read(struct ptx_reader *reader, struct ptx_instruction *in)
         } else if (ptx_accept(reader, "[")) {
             if (strncmp(in->opcode, "ld.param", 8) == 0 && !ptx_param_follows(reader)) {
                 char *opcode = ptx_new(strlen(in->opcode) + 1, 1);
-                (void)sprintf(opcode, "ld.const%s", in->opcode + 8);
+                (void)snprintf(opcode, strlen(in->opcode) + 1, "ld.const%s", in->opcode + 8);
                 in->opcode = opcode;
             }
             operand_add(reader, &operands, strstr(in->opcode, ".param") != NULL);

@@ -152,7 +152,7 @@ static void redo_line(const struct gm_attn *s, size_t plane, size_t query)
     union gm_cpu_arg args[GM_LAUNCH_ARGS_MAX] = {
         {.p = call->in[Q]},   {.p = call->in[K]},  {.p = call->in[V]}, {.p = call->out[1]},
         {.p = call->out[2]},  {.p = call->out[0]}, {.u64 = s->t},      {.u64 = s->heads},
-        {.u64 = s->kv_heads}, {.u64 = s->d},       {.u32 = s->causal}, {.f32 = s->scale},
+        {.u64 = s->kv_heads}, {.u64 = s->d},       {.u32 = s->mask},   {.f32 = s->scale},
         {.p = s->first}};
     call->ops->kernels[GM_KERNEL_attention](
         args, &(struct gm_cpu_range){query, query + 1, plane * chunks, (plane + 1) * chunks});

@@ -28,7 +28,8 @@ struct gm_attn {
     const struct gm_cpu_call *call;
     const struct gm_gemm_level *level;
     size_t batch, t, heads, kv_heads, d;
-    uint32_t causal; /* as the plain kernels take it */
+    bool causal;
+    uint32_t mask;   /* `causal` as the plain kernels take it */
     uint32_t *first; /* (B, T), or NULL */
     float scale;
     size_t blocks;
@@ -47,9 +48,10 @@ static inline struct gm_attn gm_attn_of(const struct gm_cpu_call *call)
                         .heads = (size_t)call->node->attrs[0],
                         .kv_heads = (size_t)call->node->attrs[1],
                         .causal = call->node->attrs[2] != 0,
+                        .mask = call->node->attrs[2] != 0,
                         .scale = gm_attr_to_f32(call->node->attrs[3])};
     if (gm_node_has_first(call->node)) {
-        s.causal = GM_ATTENTION_FROM_FIRST;
+        s.mask |= GM_ATTENTION_FROM_FIRST;
         s.first = call->in[call->node->input_count - 1];
     }
     s.d = (size_t)q->dims[2] / s.heads;
@@ -95,7 +97,7 @@ static inline void gm_attn_block_init(struct gm_attn_block *q, const struct gm_a
                                 .key_end = s->causal ? first + count : s->t};
     for (size_t i = 0; i < count; i++) {
         if (s->first != NULL)
-            q->from[i] = (uint32_t)gm_attention_first(s->first, row, first + i, s->causal);
+            q->from[i] = (uint32_t)gm_attention_first(s->first, row, first + i, s->mask);
         q->last[i] = (uint32_t)(s->causal ? first + i : s->t - 1);
         q->key_first = gm_size_min(q->key_first, q->from[i]);
         q->from_max = gm_size_max(q->from_max, q->from[i]);

@@ -77,9 +77,9 @@ static void redo(const struct backward *b, enum gm_kernel kernel, size_t line, s
     const struct gm_cpu_call *call = b->s.call;
     bool of_q = kernel == GM_KERNEL_attention_grad_q;
     size_t chunks = (b->s.d + GM_ATTENTION_CHUNK - 1) / GM_ATTENTION_CHUNK;
-    const union gm_cpu_arg shape[] = {
-        {.u64 = b->s.t},      {.u64 = b->s.heads}, {.u64 = b->s.kv_heads}, {.u64 = b->s.d},
-        {.u32 = b->s.causal}, {.f32 = b->s.scale}, {.p = b->s.first}};
+    const union gm_cpu_arg shape[] = {{.u64 = b->s.t},  {.u64 = b->s.heads}, {.u64 = b->s.kv_heads},
+                                      {.u64 = b->s.d},  {.u32 = b->s.mask},  {.f32 = b->s.scale},
+                                      {.p = b->s.first}};
     union gm_cpu_arg args[GM_LAUNCH_ARGS_MAX] = {
         {.p = call->in[Q]}, {.p = call->in[K]},   {.p = call->in[V]}, {.p = call->in[M]},
         {.p = call->in[L]}, {.p = call->in[D_O]}, {.p = b->dots}};

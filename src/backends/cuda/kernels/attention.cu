@@ -65,7 +65,7 @@ static __device__ __forceinline__ gm_at_reach gm_at_reach_of(const gm_u32 *first
 /* Rows are keys: weights are +0 where the key is before its query's first one. */
 static __device__ __forceinline__ void gm_at_cut_keys(float p[GM_AT_COLUMNS][4],
                                                       const gm_u32 *firsts, gm_u32 rows,
-                                                      gm_u32 q_first, const gm_u32 key[2])
+                                                      gm_u32 q_first, const gm_u32 (&key)[2])
 {
     _Pragma("unroll")
     for (gm_u32 i = 0; i < 2 * GM_AT_COLUMNS; i++) {
@@ -350,7 +350,8 @@ gm_at_grad_kv(const T *q, const T *k, const T *v, const gm_at_stat *stats, const
                              known[turn][gm_at_column(i / 4, i % 4)]);
             gm_at_cut(s, 0.0f, first, begins, ends);
             if (first + GM_AT_TILE > reach.cut)
-                gm_at_cut_keys(s, firsts, rows, first, begins);
+                gm_at_cut_keys(s, firsts, rows, first,
+                               {k_first + gm_at_row(0), k_first + gm_at_row(2)});
             _Pragma("unroll")
             for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++)
                 dp[i / 4][i % 4] = s[i / 4][i % 4] * (dp[i / 4][i % 4] -

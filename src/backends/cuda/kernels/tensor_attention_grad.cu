@@ -184,14 +184,15 @@ static __device__ __forceinline__ gm_u32 gm_ta_visible_queries_mask(const gm_ta_
                                                                     const gm_u32 *begins,
                                                                     gm_u32 key_first, gm_u32 first)
 {
-    if (x.causal != GM_TA_FIRST && first + GM_AT_TILE <= x.t_count &&
+    if (!(x.causal & GM_TA_FIRST) && first + GM_AT_TILE <= x.t_count &&
         (!x.causal || key_first + gm_at_row(2) <= first))
         return ~0u;
     gm_u32 mask = 0;
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
         const gm_u32 column = gm_at_column(i / 4, i % 4), key = key_first + gm_at_row(i % 4);
-        mask |= (gm_u32)(key >= begins[column] && (!x.causal || key <= first + column)) << i;
+        const bool in_time = !(x.causal & GM_TA_CAUSAL) || key <= first + column;
+        mask |= (gm_u32)(key >= begins[column] && in_time) << i;
     }
     return mask;
 }
@@ -229,8 +230,8 @@ static __device__ __forceinline__ void gm_ta_grad_kv(const gm_ta_args &x, const 
     const gm_ta_head<const gm_half> k = gm_ta_operand_head(x.k, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> v = gm_ta_operand_head(x.v, x, p.batch, x.kv_heads, p.kv_head);
     const gm_u32 blocks = (x.t_count + GM_AT_ROWS - 1) / GM_AT_ROWS;
-    const gm_u32 begin = x.causal ? p.first : 0;
-    const gm_u32 end = x.causal == GM_TA_FIRST ? ends[p.batch * blocks + blockIdx.x] : x.t_count;
+    const gm_u32 begin = x.causal & GM_TA_CAUSAL ? p.first : 0;
+    const gm_u32 end = x.causal & GM_TA_FIRST ? ends[p.batch * blocks + blockIdx.x] : x.t_count;
     gm_u32 keys[PANELS][GM_AT_STEPS][4], values[PANELS][GM_AT_STEPS][4];
     float acc_k[OUT_PANELS * GM_AT_COLUMNS][4] = {}, acc_v[OUT_PANELS * GM_AT_COLUMNS][4] = {};
     float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4];

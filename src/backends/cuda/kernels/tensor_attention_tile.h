@@ -38,8 +38,9 @@
 enum {
     /* Shared memory holds at most this many panels of one operand. */
     GM_TA_WIDE = 4,
-    /* `causal` is 0 for no mask, 1 for a causal mask, or this value if each query also has a first
-       visible key, as with packed samples and sliding windows. */
+    /* `causal` has one bit for a causal mask, and one if each query has a first visible key, as
+       with packed samples and sliding windows. */
+    GM_TA_CAUSAL = 1,
     GM_TA_FIRST = 2
 };
 
@@ -145,7 +146,7 @@ struct gm_ta_args {
     /* The backward pass reads each query's maximum score, its softmax denominator and its
        sum(d_o * o), all of shape (B, H, T). */
     const float *m, *l, *dots;
-    /* Each query's first visible key, of shape (B, T), is read only if `causal` is GM_TA_FIRST. */
+    /* Each query's first visible key, of shape (B, T), is read only if `causal` has GM_TA_FIRST. */
     const gm_u32 *first;
     gm_u32 t_count, heads, kv_heads, dims, causal;
     float scale;
@@ -208,7 +209,7 @@ static __device__ __forceinline__ gm_u32 gm_ta_first_key(const gm_ta_args &x, gm
 {
     if (query >= x.t_count)
         return x.t_count;
-    const gm_u32 first = x.causal == GM_TA_FIRST ? x.first[batch * x.t_count + query] : 0;
+    const gm_u32 first = x.causal & GM_TA_FIRST ? x.first[batch * x.t_count + query] : 0;
     return first < query ? first : query;
 }
 
@@ -243,12 +244,12 @@ static __device__ __forceinline__ gm_ta_sight gm_ta_visible_keys(const gm_ta_arg
         least = begin < least ? begin : least;
     }
     s.begin = gm_ta_warp_min(least) / GM_AT_TILE * GM_AT_TILE;
-    s.end = gm_at_end(x.t_count, p.first + GM_AT_ROWS - 1, x.causal);
+    s.end = gm_at_end(x.t_count, p.first + GM_AT_ROWS - 1, x.causal & GM_TA_CAUSAL);
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
         const gm_u32 query = p.first + gm_at_row(2 * half);
         s.begins[half] = gm_ta_first_key(x, p.batch, query);
-        s.counts[half] = gm_at_end(x.t_count, query, x.causal) - s.begins[half];
+        s.counts[half] = gm_at_end(x.t_count, query, x.causal & GM_TA_CAUSAL) - s.begins[half];
     }
     return s;
 }

@@ -1,7 +1,9 @@
 /* These kernels turn a convolution or its gradients into a tensor-core matmul a (m, k) . b (k, n).
    The prefix GM_TV_ marks the macros of the tensor-core convolution.
 
-   The method is an explicit im2col rather than an implicit GEMM: gm_k_tensor_windows unfolds an
+   With the channels last, it is the implicit GEMM at the end of this file.
+
+   With the channels first, the method is an explicit im2col: gm_k_tensor_windows unfolds an
    image into the bf16 operand b, and the ordinary matmul does the rest. Winograd and FFT methods
    would round differently. `flags` selects the pass, and kernels/groups/conv.h maps the indices:
 
@@ -17,7 +19,9 @@
 
    GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
 #include "backends/cuda/kernels/tensor_operand.h"
+#include "backends/cuda/kernels/tensor_stage.h"
 #include "kernels/groups/conv.h"
+#include "kernels/groups/window_product.h"
 #include "kernels/num/products.h"
 
 /* GM_TV_SHAPE declares a convolution's shape as parameters, and GM_TV_GIVEN passes them on. */
@@ -102,4 +106,62 @@ void gm_k_tensor_conv_again(const float *a, const float *image, float *y, GM_TV_
                              image[t.offset + n.offset], tc);
     }
     *gm_conv_y(&c, row, column) = gm_f32_canonical(gm_products_end(&sum, tc));
+}
+
+/* ---- the channels last (kernels/groups/window_product.h) ---- */
+
+/* Fills the stage of an operand with COUNT rows from f32, rounding as it goes. Consecutive threads
+   read consecutive channels, which are terms except in grad_w. */
+template <gm_u32 COUNT, bool LEFT>
+static __device__ __forceinline__ void gm_tv_stage_fill(gm_u32 *stage, const gm_wp &p,
+                                                        const gm_wp_index *terms)
+{
+    const bool along_k = p.pass != GM_WINDOW_GRAD_W;
+    GM_UNROLL
+    for (gm_u32 round = 0; round < COUNT * GM_TE_WORDS / 256; round++) {
+        const gm_u32 e = round * 256 + threadIdx.x;
+        const gm_u32 d = along_k ? e / GM_TE_WORDS : e % COUNT;
+        const gm_u32 word = along_k ? e % GM_TE_WORDS : e / COUNT;
+        const gm_wp_index *pair = terms + 2 * word;
+        stage[gm_te_stage_offset(d, word / 4) + word % 4] =
+            LEFT ? gm_bf16_pair(gm_wp_left(&p, d, pair[0]), gm_wp_left(&p, d, pair[1]))
+                 : gm_bf16_pair(gm_wp_right(&p, d, pair[0]), gm_wp_right(&p, d, pair[1]));
+    }
+}
+
+/* Each of the eight warps computes 32 x 32 of the tile. Nothing is unfolded or packed in global
+   memory. Padding is a factor of +0 by definition here, so no result needs repair. */
+GM_GROUP_KERNEL(256)
+void gm_k_tensor_window_tiles(GM_WP_PARAMS)
+{
+    __shared__ gm_wp p;
+    __shared__ gm_wp_index terms[2 * GM_TE_WORDS];
+    __shared__ __align__(16) gm_u32 a[GM_WP_ROWS * GM_TE_WORDS];
+    __shared__ __align__(16) gm_u32 b[GM_WP_COLS * GM_TE_WORDS];
+    const gm_u32 row = threadIdx.x / 64 * 32, col = threadIdx.x / 32 % 2 * 32;
+    const gm_u32 lane = threadIdx.x % 32;
+    GM_WP_BEGIN(p);
+    const gm_u32 end = p.k_last;
+    gm_u32 first = p.k_first;
+    do { /* A phase that no tap meets gets zeros. */
+        const gm_u32 last = end - first < GM_DOT_SEGMENT ? end : first + GM_DOT_SEGMENT;
+        float acc[2][4][4] = {};
+        gm_u32 k = first;
+        do {
+            if (threadIdx.x < 2 * GM_TE_WORDS)
+                terms[threadIdx.x] = gm_wp_term(&p, k + threadIdx.x);
+            __syncthreads();
+            gm_tv_stage_fill<GM_WP_ROWS, true>(a, p, terms);
+            gm_tv_stage_fill<GM_WP_COLS, false>(b, p, terms);
+            __syncthreads();
+            gm_te_stage_multiply<32, false, false>(acc, a, row, b, col);
+            k += 2 * GM_TE_WORDS;
+        } while (k < last);
+        GM_UNROLL
+        for (gm_u32 e = 0; e < 32; e++)
+            gm_wp_add(&p, row + e / 16 * 16 + lane / 4 + e / 2 % 2 * 8,
+                      col + e / 4 % 4 * 8 + lane % 4 * 2 + e % 2, acc[e / 16][e / 4 % 4][e % 4],
+                      first, last);
+        first = last;
+    } while (first < end);
 }

@@ -1,7 +1,7 @@
 /* Shares a loop among threads that exist only for it. This suits work on the host that takes
    milliseconds, such as quantizing or hashing a tensor. */
-#ifndef GM_BASE_PARALLEL_H
-#define GM_BASE_PARALLEL_H
+#ifndef GM_BASE_OS_PARALLEL_H
+#define GM_BASE_OS_PARALLEL_H
 
 #include <stdint.h>
 
