@@ -10,6 +10,7 @@
 #include "base/os/clock.h"
 #include "base/text.h"
 #include "device/gpu_choice.h"
+#include "eval/predictions.h"
 #include "eval/summary.h"
 #include "model/families/exported.h"
 #include "train/local/exported_run.h"
@@ -20,13 +21,17 @@
 #include "train/run/value.h"
 
 enum { CAVEAT_CHARS = 640 };
-enum { LOSS, COUNT, PREDICTIONS, LABELS }; /* The indices of the program's outputs. */
+enum { WRITTEN_NUMBERS_MAX = 4096 }; /* Larger predictions, such as masks, are not written. */
+/* The indices of the program's outputs. The last two are classes, or else scores and targets. */
+enum { LOSS, COUNT, PREDICTIONS, LABELS };
 enum { RESULT, BASE, MODELS };
 
 struct score {
     float loss; /* The loss, summed over `count` terms. */
     uint32_t count, labels, right;
     uint32_t label, prediction; /* The first label of the group, and the prediction for it. */
+    double accuracy;            /* This is the share of right rows of binary labels. */
+    struct gm_prediction_errors errors;
 };
 
 struct arrays {
@@ -42,6 +47,11 @@ struct arrays {
     struct gm_slice slices[GM_EXPORTED_ARRAYS];
     uint64_t group, group_count; /* The samples in one run, and the number of runs. */
     uint64_t label_count;        /* The number of label positions in one run. */
+    uint64_t score_count;        /* The number of scores in one run, if it has no such labels. */
+    bool regresses;
+    uint64_t tally_count; /* The number of labels that have an F1. */
+    struct gm_label_tally *tallies[MODELS];
+    float *numbers[MODELS]; /* The scores and then the targets of each run, or of the last one. */
     struct gm_device *device;
     struct gm_exported_run run;
     char *weights[MODELS];
@@ -207,22 +217,35 @@ static enum gm_status samples_choose(struct arrays *a, struct gm_error *err)
         a->slices[i].shuffle = false;
     }
     const uint64_t count = a->slices[0].samples_total;
-    a->group = graph->couples_samples ? gm_u64_min(job->train.batch / job->train.shards, count) : 1;
+    a->group = graph->evaluation.couples_samples
+                   ? gm_u64_min(job->train.batch / job->train.shards, count)
+                   : graph->evaluation.samples_min;
     a->group_count = count / a->group;
     return GM_OK;
 }
 
 /* ---- scoring ---- */
 
-static void program_build(const struct arrays *a, struct gm_builder *builder, gm_value *params)
+static void program_build(struct arrays *a, struct gm_builder *builder, gm_value *params)
 {
     gm_train_params_input(a->composed->model, builder, params);
-    const struct gm_exported_outputs built =
-        gm_exported_build(a->composed->model, builder, params, a->group, false);
+    const struct gm_exported_outputs built = gm_exported_build(
+        a->composed->model, builder, params, &(struct gm_exported_size){.samples = a->group}, NULL);
     gm_builder_output(builder, "loss", built.loss);
     gm_builder_output(builder, "count", built.count);
+    if (built.logits == GM_VALUE_NONE && built.scores != GM_VALUE_NONE) {
+        const struct gm_tensor_desc *scores = gm_builder_desc(builder, built.scores);
+        a->regresses =
+            gm_exported_of(a->composed->model)->evaluation.measure == GM_EXPORTED_REGRESSION;
+        a->score_count = gm_tensor_count(scores);
+        a->tally_count = a->regresses ? 0 : gm_tensor_cols(scores);
+        gm_builder_output(builder, "scores", built.scores);
+        gm_builder_output(builder, "targets", built.targets);
+    }
     if (built.logits == GM_VALUE_NONE)
         return;
+    a->label_count = gm_tensor_count(gm_builder_desc(builder, built.labels));
+    a->tally_count = gm_tensor_cols(gm_builder_desc(builder, built.logits)) == 2;
     gm_builder_output(builder, "predictions",
                       gm_builder_node(builder, GM_OP_ARGMAX, 1, &built.logits, NULL, 0, NULL));
     gm_builder_output(builder, "labels", built.labels);
@@ -241,8 +264,6 @@ static enum gm_status model_try_on_device(void *ctx, struct gm_devices *one, str
     if (builder == NULL)
         return gm_error_no_memory(err);
     GM_TRY(gm_builder_finish(builder, &program, err));
-    if (program->output_count > LABELS)
-        a->label_count = gm_program_outputs_bytes(program, LABELS, 1) / sizeof(uint32_t);
     enum gm_status status =
         gm_exported_run_init(&a->run, a->composed, one->devices[0], program, err);
     if (status == GM_OK)
@@ -268,20 +289,47 @@ static enum gm_status device_open(struct arrays *a, struct gm_error *err)
     return one.count == 0 ? model_try_on_device(a, &one, err) : GM_OK;
 }
 
-static enum gm_status group_score(struct arrays *a, uint64_t index, struct score *out,
-                                  struct gm_error *err)
+static bool writes_numbers(const struct arrays *a)
 {
+    return a->score_count > 0 && a->score_count <= WRITTEN_NUMBERS_MAX && a->write != NULL;
+}
+
+static float *numbers_of(const struct arrays *a, int model, uint64_t index)
+{
+    return a->numbers[model] + (writes_numbers(a) ? 2 * index * a->score_count : 0);
+}
+
+static enum gm_status numbers_score(struct arrays *a, int model, uint64_t index,
+                                    struct gm_error *err)
+{
+    struct score *out = &a->scores[model][index];
+    float *scores = numbers_of(a, model, index), *targets = scores + a->score_count;
+    GM_TRY(gm_exported_run_read(&a->run, PREDICTIONS, scores, err));
+    GM_TRY(gm_exported_run_read(&a->run, LABELS, targets, err));
+    if (a->regresses)
+        out->errors = gm_predictions_errors(scores, targets, a->score_count);
+    else
+        out->accuracy = gm_predictions_tally(a->tallies[model], a->tally_count, scores, targets,
+                                             a->score_count);
+    return GM_OK;
+}
+
+static enum gm_status group_score(struct arrays *a, int model, uint64_t index, struct gm_error *err)
+{
+    struct score *out = &a->scores[model][index];
     uint32_t *predictions = a->words, *labels = a->words + a->label_count;
     GM_TRY(gm_exported_run_batch(&a->run, a->slices, index * a->group, err));
     GM_TRY(gm_exported_run_read(&a->run, LOSS, &out->loss, err));
     GM_TRY(gm_exported_run_read(&a->run, COUNT, &out->count, err));
     if (a->label_count == 0)
-        return GM_OK;
+        return a->score_count > 0 ? numbers_score(a, model, index, err) : GM_OK;
     GM_TRY(gm_exported_run_read(&a->run, PREDICTIONS, predictions, err));
     GM_TRY(gm_exported_run_read(&a->run, LABELS, labels, err));
     for (uint64_t i = 0; i < a->label_count; i++) {
         out->labels += labels[i] != UINT32_MAX;
         out->right += labels[i] == predictions[i];
+        if (a->tally_count > 0 && labels[i] != UINT32_MAX)
+            gm_label_tally_add(a->tallies[model], predictions[i] == 1, labels[i] == 1);
     }
     out->label = labels[0];
     out->prediction = predictions[0];
@@ -299,7 +347,7 @@ static enum gm_status model_score(struct arrays *a, int model, struct gm_error *
             return GM_OK;
         if (atomic_load(a->call->cancelled))
             return gm_error_set(err, GM_CANCELLED, "the evaluation was stopped");
-        GM_TRY(group_score(a, done, &a->scores[model][done], err));
+        GM_TRY(group_score(a, model, done, err));
     }
 }
 
@@ -313,8 +361,17 @@ static const char *metric_of(const struct arrays *a)
 }
 
 /* Returns a sample's scores as JSON. A sample whose labels are all masked has none. */
-static json_t *figures_json(const struct arrays *a, const struct score *score)
+static json_t *figures_json(const struct arrays *a, int model, uint64_t index)
 {
+    const struct score *score = &a->scores[model][index];
+    if (a->score_count > 0)
+        return json_pack(
+            "{s:f, s:o*, s:o*, s:o*, s:o*}", "loss", (double)score->loss / score->count, "accuracy",
+            a->regresses ? NULL : json_real(score->accuracy), "mae",
+            a->regresses ? json_real(score->errors.absolute) : NULL, "mse",
+            a->regresses ? json_real(score->errors.squared) : NULL, "prediction",
+            writes_numbers(a) ? gm_predictions_json(numbers_of(a, model, index), a->score_count)
+                              : NULL);
     return json_pack("{s:o*, s:o*, s:o*}", "loss",
                      score->count > 0 ? json_real((double)score->loss / score->count) : NULL,
                      a->label_count > 0 ? metric_of(a) : "accuracy",
@@ -322,17 +379,24 @@ static json_t *figures_json(const struct arrays *a, const struct score *score)
                      "prediction", a->label_count == 1 ? json_integer(score->prediction) : NULL);
 }
 
+static json_t *label_json(const struct arrays *a, uint64_t index)
+{
+    const struct score *own = &a->scores[RESULT][index];
+    if (writes_numbers(a))
+        return gm_predictions_json(numbers_of(a, RESULT, index) + a->score_count, a->score_count);
+    return a->label_count == 1 && own->labels == 1 ? json_integer(own->label) : NULL;
+}
+
 static enum gm_status line_add(struct arrays *a, uint64_t index, struct gm_error *err)
 {
     const struct score *own = &a->scores[RESULT][index];
     const uint64_t sample = index * a->group;
     const char *file = a->composed->job->data.validation_path;
-    json_t *line =
-        json_pack("{s:I, s:o, s:I, s:I, s:o*, s:o, s:o}", "index", (json_int_t)sample, "file",
-                  gm_value_text(file != NULL ? file : "validation"), "tokens",
-                  (json_int_t)own->count, "labels", (json_int_t)own->labels, "label",
-                  a->label_count == 1 && own->labels == 1 ? json_integer(own->label) : NULL,
-                  "result", figures_json(a, own), "base", figures_json(a, &a->scores[BASE][index]));
+    json_t *line = json_pack("{s:I, s:o, s:I, s:I, s:o*, s:o, s:o}", "index", (json_int_t)sample,
+                             "file", gm_value_text(file != NULL ? file : "validation"), "tokens",
+                             (json_int_t)own->count, "labels", (json_int_t)own->labels, "label",
+                             label_json(a, index), "result", figures_json(a, RESULT, index), "base",
+                             figures_json(a, BASE, index));
     enum gm_status status =
         line != NULL ? gm_eval_summary_add(a->summary, line, err) : gm_error_no_memory(err);
     if (status == GM_OK && a->write != NULL)
@@ -350,10 +414,15 @@ static enum gm_status models_compare(struct arrays *a, struct gm_error *err)
     const uint64_t sample_count = a->group * a->group_count;
     a->summary = gm_eval_summary_new(&judging);
     a->words = gm_mem_new(2 * a->label_count + 1, sizeof *a->words);
-    for (int i = 0; i < MODELS; i++)
+    bool whole = a->summary != NULL && a->words != NULL;
+    for (int i = 0; i < MODELS; i++) {
         a->scores[i] = gm_mem_new(a->group_count, sizeof(struct score));
-    if (a->summary == NULL || a->words == NULL || a->scores[RESULT] == NULL ||
-        a->scores[BASE] == NULL)
+        a->tallies[i] = gm_mem_new(a->tally_count + 1, sizeof(struct gm_label_tally));
+        a->numbers[i] = gm_mem_new(
+            2 * a->score_count * (writes_numbers(a) ? a->group_count : 1) + 1, sizeof(float));
+        whole = whole && a->scores[i] != NULL && a->tallies[i] != NULL && a->numbers[i] != NULL;
+    }
+    if (!whole)
         return gm_error_no_memory(err);
     GM_TRY(model_score(a, RESULT, err));
     GM_TRY(gm_exported_run_load(&a->run, a->weights[BASE], err));
@@ -364,7 +433,9 @@ static enum gm_status models_compare(struct arrays *a, struct gm_error *err)
                           gm_value_text(a->against != NULL ? a->against : a->weights[BASE]),
                           "baseline", a->against != NULL ? "named" : "weights", "profile",
                           gm_profile_name(GM_PROFILE_EXACT), "samples", (json_int_t)sample_count);
-    return json_object_update_new(a->result, gm_eval_summary_json(a->summary)) == 0
+    return json_object_update_new(a->result, gm_eval_summary_json(a->summary)) == 0 &&
+                   gm_predictions_report(a->tallies, a->tally_count, a->group_count,
+                                         json_object_get(a->result, "metrics"))
                ? GM_OK
                : gm_error_no_memory(err);
 }
@@ -429,6 +500,8 @@ enum gm_status gm_eval_exported_model_run(struct gm_call *call,
     for (int i = 0; i < MODELS; i++) {
         gm_mem_free(a.weights[i]);
         gm_mem_free(a.scores[i]);
+        gm_mem_free(a.tallies[i]);
+        gm_mem_free(a.numbers[i]);
     }
     gm_mem_free(a.words);
     gm_mem_free(path);

@@ -23,6 +23,8 @@ static const struct kind {
     {.name = "margin", .words = "margin"},
     {.name = "accuracy", .words = "accuracy", .share = true},
     {.name = "loss", .words = "loss", .by_token = true, .falls = true},
+    {.name = "mae", .words = "mean absolute error", .falls = true},
+    {.name = "mse", .words = "mean squared error", .falls = true},
     {.name = "token_accuracy", .words = "token accuracy", .by_token = true, .share = true},
 };
 enum { KINDS = sizeof kinds / sizeof *kinds };

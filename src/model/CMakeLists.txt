@@ -3,7 +3,8 @@ gm_library(NAME gm_model FOLDER model
     fingerprint.c hf_fields.c json.c json_line.c json_read.c local_weights.c model.c pretrained.c private_folder.c
     sink_mlps.c stack.c weight_read.c weights.c wrapper.c
     families/convnet.c families/decoder.c families/decoder_config.c families/decoder_experts.c
-    families/decoder_kinds.c families/exported_build.c families/exported_read.c
+    families/decoder_kinds.c families/exported_build.c families/exported_formula.c
+    families/exported_read.c
     families/gemma4.c families/gpt2.c families/lfm2.c families/mlp.c families/nearest.c
     families/net.c families/qwen35.c families/rotary.c families/rotary_config.c
     job/job_adapter.c job/job_base.c job/job_data.c job/job_diloco.c job/job_file.c job/job_hints.c

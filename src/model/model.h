@@ -31,6 +31,9 @@ struct gm_param {
     enum gm_init init;
     double scale; /* NORMAL: standard deviation; UNIFORM: from -scale to scale */
     bool decay;   /* false for biases and norms */
+    /* It is a running statistic. In place of a gradient each shard gives it a step, and it moves by
+       their mean. */
+    bool statistic;
 };
 
 enum gm_loss { GM_LOSS_CROSS_ENTROPY, GM_LOSS_MSE };

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/parallel.h"
+#include "base/os/parallel.h"
 #include "core/quant.h"
 
 enum { PART = 1 << 18 };  /* This many weights are converted at a time. */

@@ -12,6 +12,15 @@
 #include "model/families/family.h"
 #include "model/wrapper.h"
 
+static const char BATCH_NORM_DIFFERS[] =
+    "; if batch norm learns in one export and is frozen in the other, give both the same "
+    "batch_norm=";
+
+static bool is_batch_counter(const char *name)
+{
+    return strstr(name, "num_batches_tracked") != NULL;
+}
+
 static const struct gm_safetensors_entry *entry_find(const struct gm_model *model,
                                                      const struct gm_safetensors *file,
                                                      const char *name)
@@ -98,7 +107,8 @@ static enum gm_status param_find(const struct gm_model *model, const struct gm_s
     if (entry == NULL)
         return gm_error_set(
             err, GM_INVALID, "%s: tensor \"%s\" is missing%s", file->path, param->name,
-            model->family == &gm_family_exported
+            is_batch_counter(param->name) ? BATCH_NORM_DIFFERS
+            : model->family == &gm_family_exported
                 ? "; a result has only the trained tensors, so to train it further, put them into "
                   "the PyTorch model with gradmill.load_into, and export that again"
                 : "");
@@ -251,7 +261,9 @@ static enum gm_status strangers_check(const struct gm_weights *weights, struct g
         return gm_error_set(err, GM_INVALID,
                             "%s: tensor \"%s\" is not a parameter of this model%s%s",
                             weights->file->path, entry->name, routed ? "; " : "",
-                            routed ? gm_model_routed_text : "");
+                            routed                          ? gm_model_routed_text
+                            : is_batch_counter(entry->name) ? BATCH_NORM_DIFFERS
+                                                            : "");
     }
     return GM_OK;
 }

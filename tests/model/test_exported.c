@@ -54,7 +54,7 @@ Test(exported, what_is_wrong_with_a_graph_is_named)
         enum gm_status status;
         const char *text;
     } cases[] = {
-        {"{'version': 2, 'more': 1}", GM_UNSUPPORTED, "update gradmill"},
+        {"{'version': 3, 'more': 1}", GM_UNSUPPORTED, "update gradmill"},
         {"{'more': 1}", GM_INVALID, "more: unknown field"},
         {"{'parameters': []}", GM_INVALID, "parameters: expected a list of 1 to 1800"},
         {"{'frozen': [['w', [4, 4]]]}", GM_INVALID, "frozen[0]: the name \"w\" is taken"},
@@ -86,6 +86,18 @@ Test(exported, what_is_wrong_with_a_graph_is_named)
         {"{'logits': 0, 'labels': 4}", GM_INVALID, "a u32 for each row"},
         {"{'nodes': [['relu_grad', [0, 0]], ['sum', [5]]], 'loss': 6, 'count': null}",
          GM_UNSUPPORTED, "relu_grad"},
+        {"{'scores': 8}", GM_INVALID, "or neither"},
+        {"{'scores': 8, 'targets': 4}", GM_INVALID, "an f32 for each f32 score"},
+        {"{'evaluation': {'loss': 99}}", GM_INVALID, "loss: expected one of the values"},
+        {"{'samples_min': 3, 'samples_max': 0}", GM_INVALID, "samples_max"},
+        {"{'statistics': [[1, 0]]}", GM_INVALID, "expected [parameter, step]"},
+        {"{'statistics': [[0, 99]]}", GM_INVALID, "statistics: expected one of the values"},
+        {"{'statistics': [[0, 9]]}", GM_INVALID, "steps of their shapes"},
+        {"{'masks': [2]}", GM_INVALID, "masks"},
+        {"{'nodes': [['fill', [], [0], [['tokens', 0]]]]}", GM_INVALID, "a whole number"},
+        {"{'nodes': [['fill', [], [0], [['^', 2, 2]]]]}", GM_INVALID, "a whole number"},
+        {"{'nodes': [['fill', [], [0], [['min', 2, 'x']]]]}", GM_INVALID, "a whole number"},
+        {"{'nodes': [['random_normal', [3], [], [2]]]}", GM_INVALID, "0 to 0 operands"},
         {"{'notes': [1]}", GM_INVALID, "notes: expected a list of texts"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)

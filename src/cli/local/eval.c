@@ -40,7 +40,8 @@ static const char *number_text(char out[static NUMBER_CHARS], const char *metric
                                const json_t *number, bool sign)
 {
     const bool share = strcmp(metric, "exact_match") == 0 || strcmp(metric, "accuracy") == 0 ||
-                       strcmp(metric, "token_accuracy") == 0 || strcmp(metric, "macro_f1") == 0;
+                       strcmp(metric, "token_accuracy") == 0 || strcmp(metric, "macro_f1") == 0 ||
+                       strcmp(metric, "f1") == 0;
     const double value = json_number_value(number);
     (void)snprintf(out, NUMBER_CHARS, "%s%.*f%s", sign && value >= 0 ? "+" : "", share ? 1 : 4,
                    share ? 100 * value : value, share ? " %" : "");

@@ -8,8 +8,8 @@
 #include "model/families/exported.h"
 #include "model/programs/words_cut.h"
 
-/* A graph is validated with two samples, since with one a fixed dimension of 1 would look like the
-   batch dimension. */
+/* A graph is validated with two samples if it allows that, since with one a fixed dimension of 1
+   would look like the batch dimension. */
 enum { TRIAL_BATCH = 2 };
 
 /* A node is a JSON array with these elements. */
@@ -26,11 +26,16 @@ static const enum gm_op allowed[] = {
     GM_OP_PADDING,       GM_OP_LAYERNORM,    GM_OP_RMSNORM,      GM_OP_ATTENTION,
     GM_OP_CROSS_ENTROPY, GM_OP_TOKEN_LOSSES, GM_OP_MSE,          GM_OP_RECIPROCAL_COUNT,
     GM_OP_CONV2D,        GM_OP_MAX_POOL2D,   GM_OP_PERMUTE,      GM_OP_SOFTMAX,
+    GM_OP_LOG,           GM_OP_POWER,        GM_OP_FLOOR,        GM_OP_SINE,
+    GM_OP_CONVERT,       GM_OP_REPEAT,       GM_OP_COMBINE,      GM_OP_COMPARE,
+    GM_OP_SUM_AXIS,      GM_OP_SUM_COLS,     GM_OP_RESAMPLE,     GM_OP_CONV,
+    GM_OP_CONV_GRAD_X,   GM_OP_MAX_POOL,     GM_OP_ARGMAX,       GM_OP_EMBEDDING_GRAD,
 };
 
 /* What is known about one numbered value of the graph. */
 struct slot {
     gm_value value;
+    bool needed;
     bool counts; /* The value is a loss, so the value after it is its count of terms. */
     /* During validation, this is the sample's field of which the value is a reshaped view, if
        any. */
@@ -40,9 +45,9 @@ struct slot {
 struct build {
     const struct gm_exported *graph;
     struct gm_builder *builder;
-    uint64_t batch;
+    struct gm_exported_size size;
     bool drops;
-    gm_value seed; /* The seed is GM_VALUE_NONE until a dropout node needs it. */
+    gm_value seed; /* The seed is GM_VALUE_NONE until a random node needs it. */
     struct slot *slots;
     uint32_t slot_count;
 };
@@ -83,13 +88,13 @@ static gm_value binary_op_add(struct build *b, enum gm_op op, gm_value left, gm_
 static gm_value field_slice_add(struct build *b, const struct gm_exported_field *field,
                                 gm_value rows)
 {
-    const uint64_t width = b->graph->arrays[field->array].dims[1], all = b->batch * width;
+    const uint64_t width = b->graph->arrays[field->array].dims[1], all = b->size.samples * width;
     const uint64_t columns[] = {field->first, gm_tensor_count(&field->desc)};
     struct gm_tensor_desc desc = field->desc;
-    desc.dims[0] = b->batch;
+    desc.dims[0] = b->size.samples;
     if (columns[1] < width && desc.dtype == GM_DTYPE_U32) {
         rows = gm_builder_node(b->builder, GM_OP_RESHAPE, 1, &rows, NULL, 1, &all);
-        rows = gm_words_cut(b->builder, rows, field->first, b->batch, width, columns[1]);
+        rows = gm_words_cut(b->builder, rows, field->first, b->size.samples, width, columns[1]);
     } else if (columns[1] < width) {
         rows = gm_builder_node(b->builder, GM_OP_SLICE_COLS, 1, &rows, columns, 0, NULL);
     }
@@ -108,7 +113,7 @@ static void data_inputs_add(struct build *b, struct gm_exported_field *noted)
     gm_value arrays[GM_EXPORTED_ARRAYS];
     for (uint32_t i = 0; i < GM_EXPORTED_ARRAYS; i++)
         arrays[i] = gm_builder_input(b->builder, GM_SOURCE_DATA, names[i],
-                                     gm_exported_input_desc(b->graph, i, b->batch));
+                                     gm_exported_input_desc(b->graph, i, b->size.samples));
     for (uint32_t i = 0; i < b->graph->field_count; i++) {
         const struct gm_exported_field *field = &b->graph->fields[i];
         b->slots[b->slot_count++] =
@@ -135,25 +140,10 @@ static void field_limit_record(const struct call *call)
 
 /* ---- attributes and dimensions ---- */
 
-/* Evaluates a number that may depend on the batch size. It is a constant, [a, b] for a + b * batch,
-   or [a, b, c, d] for (a + b * batch) / (c + d * batch). Returns NaN for anything else. */
-static double batch_formula_evaluate(const json_t *value, uint64_t batch)
-{
-    const size_t count = json_array_size(value);
-    double terms[] = {0, 0, 1, 0};
-    if (count != 2 && count != 4)
-        return json_is_number(value) ? json_number_value(value) : (double)NAN;
-    for (size_t i = 0; i < count; i++) {
-        const json_t *term = json_array_get(value, i);
-        terms[i] = json_is_number(term) ? json_number_value(term) : (double)NAN;
-    }
-    return (terms[0] + terms[1] * (double)batch) / (terms[2] + terms[3] * (double)batch);
-}
-
 static enum gm_status number_read(const struct build *b, const json_t *value,
                                   enum gm_attr_kind kind, uint64_t *out, struct gm_error *err)
 {
-    const double number = batch_formula_evaluate(value, b->batch);
+    const double number = gm_exported_formula(b->graph, value, &b->size);
     if (kind == GM_ATTR_F32 ? !(fabs(number) <= 0x1.fffffep127)
                             : !(number >= 0 && number <= 0x1p48 && number == floor(number)))
         return gm_error_set(err, GM_INVALID, "an attribute or dimension gives %g, expected %s",
@@ -209,6 +199,27 @@ static enum gm_status call_read(const struct build *b, const json_t *node, struc
     return GM_OK;
 }
 
+static gm_value draws_add(struct build *b, enum gm_op op, const uint64_t attrs[static 3],
+                          uint32_t rank, const uint64_t *dims)
+{
+    if (b->seed == GM_VALUE_NONE)
+        b->seed = gm_builder_input(b->builder, GM_SOURCE_SEED, "seed",
+                                   gm_tensor_desc_make(GM_DTYPE_U32, 1, (uint64_t[]){2}));
+    return gm_builder_node(b->builder, op, 1, &b->seed, attrs, rank, dims);
+}
+
+/* Draws are uniform from 0 to below 1, or normal with the deviation 1. */
+static enum gm_status random_add(struct build *b, const json_t *node, enum gm_op op,
+                                 uint64_t stream, struct slot *out, struct gm_error *err)
+{
+    const struct gm_op_desc desc = {.name = gm_op_find(op)->name, .has_dims = true};
+    const uint64_t attrs[] = {stream, gm_attr_from_f32(0), gm_attr_from_f32(1)};
+    struct call call = {.desc = &desc};
+    GM_TRY(call_read(b, node, &call, err));
+    out->value = draws_add(b, op, attrs, call.dim_count, call.dims);
+    return GM_OK;
+}
+
 static enum gm_status dropout_add(struct build *b, const json_t *node, uint64_t stream,
                                   struct slot *out, struct gm_error *err)
 {
@@ -226,14 +237,10 @@ static enum gm_status dropout_add(struct build *b, const json_t *node, uint64_t 
     out->value = call.inputs[0];
     if (!b->drops || p == 0)
         return GM_OK;
-    if (b->seed == GM_VALUE_NONE)
-        b->seed = gm_builder_input(b->builder, GM_SOURCE_SEED, "seed",
-                                   gm_tensor_desc_make(GM_DTYPE_U32, 1, (uint64_t[]){2}));
     /* The mask comes from relu_grad, which keeps the factor where a uniform draw is above 0. That
        has the probability 1 - p. */
     const uint64_t range[] = {stream, gm_attr_from_f32(-p), gm_attr_from_f32(1 - p)};
-    const gm_value draws =
-        gm_builder_node(b->builder, GM_OP_RANDOM_UNIFORM, 1, &b->seed, range, x->rank, x->dims);
+    const gm_value draws = draws_add(b, GM_OP_RANDOM_UNIFORM, range, x->rank, x->dims);
     const gm_value factor = constant_tensor_add(b, 1 / (1 - p), x->rank, x->dims);
     out->value =
         binary_op_add(b, GM_OP_MUL, out->value, binary_op_add(b, GM_OP_RELU_GRAD, draws, factor));
@@ -261,6 +268,10 @@ static enum gm_status node_add(struct build *b, size_t index, struct slot *out,
         return gm_error_set(err, GM_INVALID, "expected [name, operands, attributes, dims]");
     if (strcmp(name, "dropout") == 0)
         return dropout_add(b, node, index, out, err);
+    if (strcmp(name, "random_uniform") == 0)
+        return random_add(b, node, GM_OP_RANDOM_UNIFORM, index, out, err);
+    if (strcmp(name, "random_normal") == 0)
+        return random_add(b, node, GM_OP_RANDOM_NORMAL, index, out, err);
     struct call call = {.desc = operation_find(name)};
     if (call.desc == NULL)
         return gm_error_set(err, GM_UNSUPPORTED, "a graph may not have the operation \"%.40s\"",
@@ -299,34 +310,73 @@ static gm_value output_find(struct build *b, const char *name, uint64_t number, 
    element count of a dummy loss. */
 static gm_value samples_count(struct build *b)
 {
-    const gm_value zeros = constant_tensor_add(b, 0, 1, &b->batch);
+    const gm_value zeros = constant_tensor_add(b, 0, 1, &b->size.samples);
     return binary_op_add(b, GM_OP_MSE, zeros, zeros) + 1;
 }
 
-static struct gm_exported_outputs outputs_find(struct build *b)
+static const struct gm_exported_outputs NO_OUTPUTS = {GM_VALUE_NONE, GM_VALUE_NONE, GM_VALUE_NONE,
+                                                      GM_VALUE_NONE, GM_VALUE_NONE, GM_VALUE_NONE};
+
+static struct gm_exported_outputs outputs_find(struct build *b, const struct gm_exported_part *part)
 {
-    const struct gm_exported *graph = b->graph;
-    struct gm_exported_outputs out = {.loss = output_find(b, "loss", graph->loss, false)};
-    out.count = graph->count == GM_EXPORTED_ABSENT ? samples_count(b)
-                                                   : output_find(b, "count", graph->count, true);
-    out.logits = output_find(b, "logits", graph->logits, false);
-    out.labels = output_find(b, "labels", graph->labels, false);
+    struct gm_exported_outputs out = {.loss = output_find(b, "loss", part->loss, false)};
+    out.count = part->count == GM_EXPORTED_ABSENT ? samples_count(b)
+                                                  : output_find(b, "count", part->count, true);
+    out.logits = output_find(b, "logits", part->logits, false);
+    out.labels = output_find(b, "labels", part->labels, false);
+    out.scores = output_find(b, "scores", part->scores, false);
+    out.targets = output_find(b, "targets", part->targets, false);
     const struct gm_tensor_desc *loss = gm_builder_desc(b->builder, out.loss);
     const struct gm_tensor_desc *logits = gm_builder_desc(b->builder, out.logits);
     const struct gm_tensor_desc *labels = gm_builder_desc(b->builder, out.labels);
+    const struct gm_tensor_desc *scores = gm_builder_desc(b->builder, out.scores);
+    const struct gm_tensor_desc *targets = gm_builder_desc(b->builder, out.targets);
     if (logits != NULL && labels != NULL &&
         (logits->dtype != GM_DTYPE_F32 || labels->dtype != GM_DTYPE_U32 ||
          gm_tensor_rows(logits) != gm_tensor_count(labels)))
         gm_builder_fail(b->builder, GM_INVALID,
                         "labels: expected a u32 for each row of f32 logits");
+    if (scores != NULL && targets != NULL &&
+        (scores->dtype != GM_DTYPE_F32 || !gm_tensor_desc_equal(scores, targets)))
+        gm_builder_fail(b->builder, GM_INVALID, "targets: expected an f32 for each f32 score");
     if (loss != NULL && (loss->dtype != GM_DTYPE_F32 || loss->rank != 1 || loss->dims[0] != 1))
         gm_builder_fail(b->builder, GM_INVALID, "loss: expected a value that is f32 (1)");
-    return out;
+    return gm_builder_status(b->builder) == GM_OK ? out : NO_OUTPUTS;
 }
 
-/* Adds the graph's fields and nodes to the builder, once the slots hold its tensors. Unless it is
-   NULL, `noted` receives the fields' limits. */
-static struct gm_exported_outputs graph_add(struct build *b, struct gm_exported_field *noted)
+static uint64_t values_count(const struct gm_exported *graph)
+{
+    return graph->tensor_count + graph->field_count + json_array_size(graph->nodes);
+}
+
+static uint64_t entry_get(const json_t *list, size_t index)
+{
+    return (uint64_t)json_integer_value(json_array_get(list, index));
+}
+
+/* Marks the nodes that one mode of the model needs. The graph has been validated. */
+static void needed_mark(struct build *b, const struct gm_exported_part *part, bool trains)
+{
+    const struct gm_exported *graph = b->graph;
+    const uint64_t first = graph->tensor_count + graph->field_count;
+    const uint64_t outputs[] = {part->loss,   part->count,  part->logits,
+                                part->labels, part->scores, part->targets};
+    for (size_t i = 0; i < sizeof outputs / sizeof *outputs; i++) {
+        if (outputs[i] != GM_EXPORTED_ABSENT)
+            b->slots[outputs[i]].needed = true;
+    }
+    for (size_t i = 0; trains && i < json_array_size(graph->statistics); i++)
+        b->slots[entry_get(json_array_get(graph->statistics, i), 1)].needed = true;
+    for (size_t i = json_array_size(graph->nodes); i-- > 0;) {
+        const json_t *operands = json_array_get(json_array_get(graph->nodes, i), OPERANDS);
+        for (size_t k = 0; b->slots[first + i].needed && k < json_array_size(operands); k++)
+            b->slots[entry_get(operands, k)].needed = true;
+    }
+}
+
+/* Adds the graph's fields and its needed nodes to the builder, once the slots hold its tensors.
+   Unless it is NULL, `noted` receives the fields' limits, and all nodes are added. */
+static void graph_add(struct build *b, struct gm_exported_field *noted)
 {
     const struct gm_exported *graph = b->graph;
     /* Pass constants through a reshape, since int8 would quantize frozen inputs that a matmul
@@ -339,49 +389,87 @@ static struct gm_exported_outputs graph_add(struct build *b, struct gm_exported_
     b->slot_count = graph->tensor_count;
     data_inputs_add(b, noted);
     for (size_t i = 0; i < json_array_size(graph->nodes) && gm_builder_status(b->builder) == GM_OK;
-         i++) {
+         i++, b->slot_count++) {
+        struct slot *slot = &b->slots[b->slot_count];
         struct gm_error err;
-        if (node_add(b, i, &b->slots[b->slot_count], &err) != GM_OK)
+        if ((slot->needed || noted != NULL) && node_add(b, i, slot, &err) != GM_OK)
             gm_builder_fail(b->builder, err.status, "nodes[%zu], with %llu samples: %s", i,
-                            (unsigned long long)b->batch, err.text);
-        b->slot_count++;
+                            (unsigned long long)b->size.samples, err.text);
     }
-    const struct gm_exported_outputs out = outputs_find(b);
-    return gm_builder_status(b->builder) == GM_OK
-               ? out
-               : (struct gm_exported_outputs){GM_VALUE_NONE, GM_VALUE_NONE, GM_VALUE_NONE,
-                                              GM_VALUE_NONE};
+}
+
+/* Differentiates the loss by `params`, which are the trained tensors in any order, and gives each
+   statistic its step instead. */
+static void gradients_add(struct build *b, gm_value loss, const gm_value *params,
+                          gm_value *gradients)
+{
+    const struct gm_exported *graph = b->graph;
+    if (loss == GM_VALUE_NONE)
+        return;
+    gm_autodiff(b->builder, loss, graph->trained_count, params, gradients);
+    for (size_t i = 0; i < json_array_size(graph->statistics); i++) {
+        const json_t *pair = json_array_get(graph->statistics, i);
+        const uint64_t tensor = entry_get(pair, 0);
+        const gm_value step = output_find(b, "statistics", entry_get(pair, 1), false);
+        const struct gm_tensor_desc *desc = gm_builder_desc(b->builder, step);
+        if (desc != NULL && !gm_tensor_desc_equal(desc, &graph->tensors[tensor].desc))
+            gm_builder_fail(b->builder, GM_INVALID, "statistics: expected steps of their shapes");
+        for (uint32_t k = 0; k < graph->trained_count; k++)
+            gradients[k] = params[k] == b->slots[tensor].value ? step : gradients[k];
+    }
 }
 
 /* The result's `slots` is NULL if memory runs out. */
 static struct build build_begin(const struct gm_exported *graph, struct gm_builder *builder,
-                                uint64_t batch, bool drops)
+                                const struct gm_exported_size *size, bool drops)
 {
-    const size_t count = graph->tensor_count + graph->field_count + json_array_size(graph->nodes);
     return (struct build){.graph = graph,
                           .builder = builder,
-                          .batch = batch,
+                          .size = *size,
                           .drops = drops,
                           .seed = GM_VALUE_NONE,
-                          .slots = gm_mem_new(count, sizeof(struct slot))};
+                          .slots = gm_mem_new(values_count(graph), sizeof(struct slot))};
+}
+
+static void samples_check(struct gm_builder *builder, const struct gm_exported_part *part,
+                          uint64_t samples)
+{
+    const bool few = samples < part->samples_min;
+    if (few || samples > part->samples_max)
+        gm_builder_fail(builder, GM_UNSUPPORTED,
+                        "a shard has %llu sample%s, but the exported graph is the model only for "
+                        "%s %llu; change train.batch or train.shards, or export it with batch=%llu",
+                        (unsigned long long)samples, samples == 1 ? "" : "s",
+                        part->samples_min == part->samples_max ? "exactly"
+                        : few                                  ? "at least"
+                                                               : "at most",
+                        (unsigned long long)(few ? part->samples_min : part->samples_max),
+                        (unsigned long long)samples);
 }
 
 struct gm_exported_outputs gm_exported_build(const struct gm_model *model,
                                              struct gm_builder *builder, const gm_value *params,
-                                             uint64_t batch, bool trains)
+                                             const struct gm_exported_size *size,
+                                             gm_value *gradients)
 {
     const struct gm_exported *graph = gm_exported_of(model);
-    struct build b = build_begin(graph, builder, batch, trains && !graph->dropout_off);
+    const bool trains = gradients != NULL;
+    const struct gm_exported_part *part = trains ? &graph->training : &graph->evaluation;
+    struct build b = build_begin(graph, builder, size, trains && !graph->dropout_off);
     if (b.slots == NULL) {
         gm_builder_fail(builder, GM_NO_MEMORY, "not enough memory to build a program");
-        return (struct gm_exported_outputs){GM_VALUE_NONE, GM_VALUE_NONE, GM_VALUE_NONE,
-                                            GM_VALUE_NONE};
+        return NO_OUTPUTS;
     }
     for (uint32_t i = 0; i < graph->tensor_count; i++)
         b.slots[i].value =
             params[i < graph->trained_count ? gm_model_param_find(model, graph->tensors[i].name)
                                             : i];
-    const struct gm_exported_outputs out = graph_add(&b, NULL);
+    samples_check(builder, part, size->samples);
+    needed_mark(&b, part, trains);
+    graph_add(&b, NULL);
+    const struct gm_exported_outputs out = outputs_find(&b, part);
+    if (trains)
+        gradients_add(&b, out.loss, params, gradients);
     gm_mem_free(b.slots);
     return out;
 }
@@ -393,16 +481,21 @@ static void graph_build_to_validate(struct build *b, struct gm_exported *graph, 
     for (uint32_t i = 0; i < graph->tensor_count; i++)
         values[i] = b->slots[i].value = gm_builder_input(
             b->builder, GM_SOURCE_TENSOR, graph->tensors[i].name, graph->tensors[i].desc);
-    const gm_value loss = graph_add(b, graph->fields).loss;
+    graph_add(b, graph->fields);
+    (void)outputs_find(b, &graph->evaluation);
+    const gm_value loss = outputs_find(b, &graph->training).loss;
     if (loss == GM_VALUE_NONE)
         return;
     gm_builder_output(b->builder, "loss", loss);
-    gm_autodiff(b->builder, loss, graph->trained_count, values, values + graph->tensor_count);
+    gradients_add(b, loss, values, values + graph->tensor_count);
 }
 
 enum gm_status gm_exported_validate(struct gm_exported *graph, struct gm_error *err)
 {
-    struct build b = build_begin(graph, gm_builder_new(), TRIAL_BATCH, true);
+    const struct gm_exported_size size = {
+        .samples = gm_u64_min(gm_u64_max(TRIAL_BATCH, graph->training.samples_min),
+                              graph->training.samples_max)};
+    struct build b = build_begin(graph, gm_builder_new(), &size, true);
     gm_value *values = gm_mem_new(graph->tensor_count + graph->trained_count, sizeof *values);
     struct gm_program *program = NULL;
     enum gm_status status;

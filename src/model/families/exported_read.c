@@ -9,7 +9,7 @@
 #include "model/families/family.h"
 #include "model/hf_fields.h"
 
-enum { NOTES_MAX = 32, VALUES_MAX = 1 << 16 };
+enum { VERSION = 2, NOTES_MAX = 32, VALUES_MAX = 1 << 16, SAMPLES_MAX = 1 << 30 };
 static const uint64_t WIDTH_MAX = UINT32_MAX;
 
 /* A model's tensors may not have these names, which programs use for their other inputs and
@@ -18,11 +18,12 @@ static const char reserved[] = "x y seed step loss count";
 
 /* The top level of the file. */
 struct parts {
-    uint64_t version, loss, count, logits, labels;
+    struct gm_exported_part training; /* It is first, so that its fields' offsets hold here too. */
+    uint64_t version;
     uint32_t x, y;
     const json_t *parameters, *frozen, *constants, *fields, *nodes, *notes;
+    const json_t *statistics, *masks, *evaluation;
     const char *source;
-    bool couples_samples;
 };
 
 const struct gm_exported *gm_exported_of(const struct gm_model *model)
@@ -83,9 +84,11 @@ static enum gm_status tensors_read(const struct gm_json *doc, const json_t *list
         struct gm_param tensor = {.desc.dtype = GM_DTYPE_F32};
         char path[GM_JSON_PATH_CHARS];
         const char *text;
-        json_t *shape;
+        json_t *shape, *entry = json_array_get(list, i);
+        int decay = -1;
         (void)snprintf(path, sizeof path, "%s[%zu]", name, i);
-        if (json_unpack(json_array_get(list, i), "[so!]", &text, &shape) != 0)
+        if (json_unpack(entry, json_array_size(entry) > 2 ? "[sob!]" : "[so]", &text, &shape,
+                        &decay) != 0)
             return gm_json_fail(doc, path, GM_INVALID, err, "expected [name, shape]");
         if (strlen(text) > GM_PARAM_NAME_MAX)
             return gm_json_fail(doc, path, GM_LIMIT, err,
@@ -95,7 +98,7 @@ static enum gm_status tensors_read(const struct gm_json *doc, const json_t *list
             return gm_json_fail(doc, path, GM_INVALID, err, "the name \"%s\" is taken", text);
         (void)snprintf(tensor.name, sizeof tensor.name, "%s", text);
         GM_TRY(shape_read(doc, shape, path, &tensor.desc, err));
-        tensor.decay = tensor.desc.rank > 1;
+        tensor.decay = decay < 0 ? tensor.desc.rank > 1 : decay != 0;
         graph->tensors[graph->tensor_count++] = tensor;
     }
     return GM_OK;
@@ -158,6 +161,38 @@ static enum gm_status fields_read(const struct gm_json *doc, const struct parts 
     return GM_OK;
 }
 
+/* Each statistic is a trained tensor, and is named once. */
+static enum gm_status statistics_read(const struct gm_json *doc, struct gm_exported *graph,
+                                      struct gm_error *err)
+{
+    GM_TRY(list_check(doc, graph->statistics, "statistics", 0, graph->trained_count, err));
+    for (size_t i = 0; i < json_array_size(graph->statistics); i++) {
+        json_int_t tensor, step;
+        if (json_unpack(json_array_get(graph->statistics, i), "[II!]", &tensor, &step) != 0 ||
+            (uint64_t)tensor >= graph->trained_count || graph->tensors[tensor].statistic ||
+            (uint64_t)step > VALUES_MAX)
+            return gm_json_fail(doc, "statistics", GM_INVALID, err,
+                                "expected [parameter, step], at most once for each parameter");
+        graph->tensors[tensor].statistic = true;
+    }
+    return GM_OK;
+}
+
+static enum gm_status masks_read(const struct gm_json *doc, const json_t *masks,
+                                 struct gm_exported *graph, struct gm_error *err)
+{
+    uint64_t fields[GM_EXPORTED_MASKS_MAX];
+    size_t count = 0;
+    if (masks != NULL)
+        GM_TRY(gm_json_read_u64s(doc, masks, "masks", 0, GM_EXPORTED_MASKS_MAX, 0,
+                                 graph->field_count - 1, fields, &count, err));
+    while (graph->mask_count < count) {
+        graph->masks[graph->mask_count] = (uint32_t)fields[graph->mask_count];
+        graph->mask_count++;
+    }
+    return GM_OK;
+}
+
 static enum gm_status notes_check(const struct gm_json *doc, const json_t *notes,
                                   struct gm_error *err)
 {
@@ -175,13 +210,44 @@ static enum gm_status notes_check(const struct gm_json *doc, const json_t *notes
         .required = true, .choices = "u8|u32|f32"                                                  \
     }
 
+#define PART_FIELDS                                                                                \
+    GM_COUNT(loss, struct gm_exported_part, true, 0, VALUES_MAX),                                  \
+        GM_COUNT_OR_NULL(count, struct gm_exported_part, 0, VALUES_MAX),                           \
+        GM_COUNT_OR_NULL(logits, struct gm_exported_part, 0, VALUES_MAX),                          \
+        GM_COUNT_OR_NULL(labels, struct gm_exported_part, 0, VALUES_MAX),                          \
+        GM_COUNT_OR_NULL(scores, struct gm_exported_part, 0, VALUES_MAX),                          \
+        GM_COUNT_OR_NULL(targets, struct gm_exported_part, 0, VALUES_MAX),                         \
+        GM_CHOICE(measure, struct gm_exported_part, "binary|regression"),                          \
+        GM_FLAG(couples_samples, struct gm_exported_part),                                         \
+        GM_COUNT(samples_min, struct gm_exported_part, false, 1, SAMPLES_MAX),                     \
+        GM_COUNT(samples_max, struct gm_exported_part, false, 1, SAMPLES_MAX)
+
+/* Reads an object whose `fields` include those of a part. `out` begins with that part. */
+static enum gm_status part_read(const struct gm_json *doc, const json_t *object, const char *path,
+                                const struct gm_field *fields, size_t field_count, void *out,
+                                struct gm_error *err)
+{
+    const uint64_t none = GM_EXPORTED_ABSENT;
+    struct gm_exported_part *part = out;
+    *part = (struct gm_exported_part){
+        none, none, none, none, none, none, .samples_min = 1, .samples_max = SAMPLES_MAX};
+    GM_TRY(gm_json_read(doc, object, path, fields, field_count, out, err));
+    if ((part->logits == none) != (part->labels == none))
+        return gm_json_fail(doc, "logits", GM_INVALID, err,
+                            "a graph names both \"logits\" and \"labels\", or neither");
+    return (part->scores == none) == (part->targets == none)
+               ? GM_OK
+               : gm_json_fail(doc, "scores", GM_INVALID, err,
+                              "a graph names both \"scores\" and \"targets\", or neither");
+}
+
 static enum gm_status parts_read(const struct gm_json *doc, struct parts *out, struct gm_error *err)
 {
     static const struct gm_field fields[] = {
         GM_IGNORED("model_type"),
         GM_IGNORED("pytorch"),
         GM_IGNORED("columns"),
-        GM_COUNT(version, struct parts, true, 1, 1),
+        GM_COUNT(version, struct parts, true, 1, VERSION),
         ARRAY_TYPE(x),
         ARRAY_TYPE(y),
         GM_NODE(parameters, struct parts),
@@ -190,23 +256,19 @@ static enum gm_status parts_read(const struct gm_json *doc, struct parts *out, s
         GM_NODE(fields, struct parts),
         GM_NODE(nodes, struct parts),
         GM_NODE(notes, struct parts),
-        GM_COUNT(loss, struct parts, true, 0, VALUES_MAX),
-        GM_COUNT_OR_NULL(count, struct parts, 0, VALUES_MAX),
-        GM_COUNT_OR_NULL(logits, struct parts, 0, VALUES_MAX),
-        GM_COUNT_OR_NULL(labels, struct parts, 0, VALUES_MAX),
-        GM_FLAG(couples_samples, struct parts),
+        GM_NODE(statistics, struct parts),
+        GM_NODE(masks, struct parts),
+        GM_NODE(evaluation, struct parts),
+        PART_FIELDS,
         {.name = "source", .kind = GM_FIELD_TEXT, .offset = offsetof(struct parts, source)},
     };
     const json_int_t version = json_integer_value(json_object_get(doc->root, "version"));
-    if (version > 1) /* Check the version first, since a newer one may have added unknown fields. */
+    if (version >
+        VERSION) /* Check the version first, since a newer one may have added unknown fields. */
         return gm_json_fail(doc, "version", GM_UNSUPPORTED, err,
                             "a newer Gradmill has exported this graph; update gradmill");
-    *out = (struct parts){
-        .count = GM_EXPORTED_ABSENT, .logits = GM_EXPORTED_ABSENT, .labels = GM_EXPORTED_ABSENT};
-    GM_TRY(gm_json_read(doc, doc->root, "", fields, sizeof fields / sizeof *fields, out, err));
-    if ((out->logits == GM_EXPORTED_ABSENT) != (out->labels == GM_EXPORTED_ABSENT))
-        return gm_json_fail(doc, "logits", GM_INVALID, err,
-                            "a graph names both \"logits\" and \"labels\", or neither");
+    *out = (struct parts){0};
+    GM_TRY(part_read(doc, doc->root, "", fields, sizeof fields / sizeof *fields, out, err));
     GM_TRY(list_check(doc, out->nodes, "nodes", 1, GM_EXPORTED_NODES_MAX, err));
     return notes_check(doc, out->notes, err);
 }
@@ -214,6 +276,7 @@ static enum gm_status parts_read(const struct gm_json *doc, struct parts *out, s
 static enum gm_status exported_parse(const struct gm_json *doc, bool dropout_off, void *config,
                                      struct gm_error *err)
 {
+    static const struct gm_field part_fields[] = {PART_FIELDS};
     struct gm_exported *graph = config;
     struct parts parts;
     GM_TRY(parts_read(doc, &parts, err));
@@ -221,14 +284,17 @@ static enum gm_status exported_parse(const struct gm_json *doc, bool dropout_off
                                   .nodes = parts.nodes,
                                   .notes = parts.notes,
                                   .source = parts.source,
-                                  .loss = parts.loss,
-                                  .count = parts.count,
-                                  .logits = parts.logits,
-                                  .labels = parts.labels,
-                                  .couples_samples = parts.couples_samples,
+                                  .training = parts.training,
+                                  .evaluation = parts.training,
+                                  .statistics = parts.statistics,
                                   .dropout_off = dropout_off};
     GM_TRY(weights_read(doc, &parts, graph, err));
     GM_TRY(fields_read(doc, &parts, graph, err));
+    GM_TRY(statistics_read(doc, graph, err));
+    GM_TRY(masks_read(doc, parts.masks, graph, err));
+    if (parts.evaluation != NULL)
+        GM_TRY(part_read(doc, parts.evaluation, "evaluation", part_fields,
+                         sizeof part_fields / sizeof *part_fields, &graph->evaluation, err));
     const enum gm_status status = gm_exported_validate(graph, err);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "%s", doc->name);
 }

@@ -40,6 +40,8 @@ struct gm_update_config gm_job_inner_update(const struct gm_job *job)
     const struct gm_job_diloco *diloco = &job->train.diloco;
     struct gm_update_config update = job->train.update;
     update.optimizer.lr *= diloco->inner_lr_factor;
+    for (uint32_t i = 0; i < update.optimizer.group_count; i++)
+        update.optimizer.groups[i].lr *= diloco->inner_lr_factor;
     update.schedule.min_lr *= diloco->inner_lr_factor;
     update.optimizer.beta1 = diloco->inner_beta1;
     return update;

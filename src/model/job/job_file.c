@@ -278,11 +278,36 @@ static enum gm_status exported_check(struct gm_job *job, const struct gm_exporte
     if (job->model.weights == NULL)
         return gm_json_fail(job->doc, "model.weights", GM_INVALID, err,
                             "is missing: an exported model starts from the weights that it had");
-    if (job->data.kind == GM_DATA_PRIVATE && graph->couples_samples)
+    const bool at_sites = job->data.kind == GM_DATA_PRIVATE;
+    if (json_array_size(graph->statistics) > 0 &&
+        (at_sites || job->train.diloco.outer.replicas > 0))
+        return gm_json_fail(job->doc, at_sites ? "data.kind" : "train.diloco", GM_UNSUPPORTED, err,
+                            "a %s job cannot keep the running statistics of batch norm; export a "
+                            "pretrained model with batch_norm=\"frozen\", or use group norm",
+                            at_sites ? "federated" : "DiLoCo");
+    if (at_sites && graph->training.couples_samples)
         return gm_json_fail(job->doc, "data.kind", GM_UNSUPPORTED, err,
                             "a federated job cannot train a loss that couples samples, because a "
                             "site runs one record at a time");
     return graph->frozen.param_count > graph->constant_count ? GM_OK : gm_job_int8_choose(job, err);
+}
+
+/* A misspelt name would silently leave its parameters at the optimizer's own rate. */
+static enum gm_status groups_check(const struct gm_job *job, const struct gm_model *model,
+                                   struct gm_error *err)
+{
+    const struct gm_optimizer_config *config = &job->train.update.optimizer;
+    bool used[GM_OPTIMIZER_GROUPS_MAX + 1] = {0};
+    for (uint32_t i = 0; i < model->param_count; i++)
+        used[gm_optimizer_group_find(config, model->params[i].name)] |= !model->params[i].statistic;
+    for (uint32_t group = 0; group < config->group_count; group++) {
+        if (!used[group])
+            return gm_json_fail(job->doc, "train.optimizer.groups", GM_INVALID, err,
+                                "group %u gets no trained parameter; a parameter belongs to the "
+                                "first group with a part of its name, such as \"%s\"",
+                                group, model->params[0].name);
+    }
+    return GM_OK;
 }
 
 static enum gm_status fit_check(struct gm_job *job, const struct gm_model *model,
@@ -292,6 +317,7 @@ static enum gm_status fit_check(struct gm_job *job, const struct gm_model *model
     const char *kind = kinds[job->data.kind];
     const bool at_sites = job->data.kind == GM_DATA_PRIVATE;
     const bool arrays = job->data.kind == GM_DATA_ARRAYS || (at_sites && !model->tokens);
+    GM_TRY(groups_check(job, model, err));
     if (gm_exported_of(model) == NULL) /* An exported model can have frozen weights of its own. */
         GM_TRY(gm_job_int8_choose(job, err));
     if (at_sites && model->tokens && job->model.base == NULL)

@@ -1,5 +1,6 @@
 /* The section "train" of a job file. */
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "core/task.h"
@@ -40,6 +41,7 @@ static enum gm_status adamw_parse(struct gm_job *job, const json_t *object,
         GM_IGNORED("betas"),
         SETTING(eps, 1e-30, 1),
         SETTING(weight_decay, 0, 100),
+        GM_IGNORED("groups"),
     };
     GM_TRY(gm_json_read(job->doc, object, "train.optimizer", fields, GM_FIELD_COUNT(fields), config,
                         err));
@@ -55,6 +57,7 @@ static enum gm_status sgd_parse(struct gm_job *job, const json_t *object,
         SETTING(momentum, 0, 0.9999999),
         GM_FLAG(nesterov, struct gm_optimizer_config),
         SETTING(weight_decay, 0, 100),
+        GM_IGNORED("groups"),
     };
     GM_TRY(gm_json_read(job->doc, object, "train.optimizer", fields, GM_FIELD_COUNT(fields), config,
                         err));
@@ -83,6 +86,41 @@ static enum gm_status optimizer_parse(struct gm_job *job, const json_t *object,
     return gm_json_fail(job->doc, "train.optimizer.name", GM_UNSUPPORTED, err,
                         "\"%.40s\" is not a known optimizer (expected adamw or sgd)",
                         name == NULL ? "" : name);
+}
+
+static enum gm_status group_parse(struct gm_job *job, const json_t *object, const char *path,
+                                  struct gm_optimizer_group *group, struct gm_error *err)
+{
+    static const struct gm_field fields[] = {
+        GM_NODE(names, struct gm_optimizer_group),
+        GM_REAL(lr, struct gm_optimizer_group, 0, 100),
+        GM_REAL(weight_decay, struct gm_optimizer_group, 0, 100),
+    };
+    *group = (struct gm_optimizer_group){.lr = job->train.update.optimizer.lr, .weight_decay = -1};
+    GM_TRY(gm_json_read(job->doc, object, path, fields, GM_FIELD_COUNT(fields), group, err));
+    bool texts = json_array_size(group->names) > 0;
+    for (size_t i = 0; i < json_array_size(group->names); i++)
+        texts = texts && json_is_string(json_array_get(group->names, i));
+    return texts ? GM_OK
+                 : gm_json_fail(job->doc, path, GM_INVALID, err,
+                                "expected \"names\": a list of texts that the parameters' names "
+                                "contain, such as [\"classifier.\"]");
+}
+
+static enum gm_status groups_parse(struct gm_job *job, const json_t *groups, struct gm_error *err)
+{
+    struct gm_optimizer_config *config = &job->train.update.optimizer;
+    if (groups != NULL &&
+        (!json_is_array(groups) || json_array_size(groups) > GM_OPTIMIZER_GROUPS_MAX))
+        return gm_json_fail(job->doc, "train.optimizer.groups", GM_INVALID, err,
+                            "expected a list of at most %d groups", GM_OPTIMIZER_GROUPS_MAX);
+    config->group_count = (uint32_t)json_array_size(groups);
+    for (uint32_t i = 0; i < config->group_count; i++) {
+        char path[GM_JSON_PATH_CHARS];
+        (void)snprintf(path, sizeof path, "train.optimizer.groups[%u]", i);
+        GM_TRY(group_parse(job, json_array_get(groups, i), path, &config->groups[i], err));
+    }
+    return GM_OK;
 }
 
 struct schedule {
@@ -240,6 +278,7 @@ enum gm_status gm_job_train_parse(struct gm_job *job, const json_t *object, stru
     GM_TRY(counts_check(job, err));
     GM_TRY(rounds_parse(job, train.rounds, err));
     GM_TRY(optimizer_parse(job, train.optimizer, err));
+    GM_TRY(groups_parse(job, json_object_get(train.optimizer, "groups"), err));
     GM_TRY(schedule_parse(job, train.schedule, err));
     if (job->train.steps > 0)
         gm_job_complete(job, 0);

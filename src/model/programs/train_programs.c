@@ -96,17 +96,25 @@ static enum gm_status loss_finish(struct draft *draft, struct gm_dpo_loss built,
     return draft_finish(draft, out, err);
 }
 
-static enum gm_status exported_finish(struct draft *draft, enum gm_loss_outputs outputs,
-                                      uint64_t batch, struct gm_program **out, struct gm_error *err)
+enum gm_status gm_train_exported_program(const struct gm_model *model, enum gm_loss_outputs outputs,
+                                         const struct gm_exported_size *size,
+                                         struct gm_program **out, struct gm_error *err)
 {
+    struct draft draft;
     const bool trains = outputs == GM_LOSS_WITH_GRADIENTS;
+    GM_TRY(draft_init(&draft, model, err));
+    params_input(&draft);
+    gm_value *gradients = trains ? gm_mem_new(model->param_count, sizeof *gradients) : NULL;
+    if (trains && gradients == NULL)
+        gm_builder_fail(draft.builder, GM_NO_MEMORY, "not enough memory to build a program");
     const struct gm_exported_outputs built =
-        gm_exported_build(draft->model, draft->builder, draft->params, batch, trains);
-    gm_builder_output(draft->builder, "loss", built.loss);
-    gm_builder_output(draft->builder, "count", built.count);
-    if (trains && built.loss != GM_VALUE_NONE)
-        gradients_output(draft, built.loss);
-    return draft_finish(draft, out, err);
+        gm_exported_build(model, draft.builder, draft.params, size, gradients);
+    gm_builder_output(draft.builder, "loss", built.loss);
+    gm_builder_output(draft.builder, "count", built.count);
+    for (uint32_t i = 0; gradients != NULL && i < model->param_count; i++)
+        gm_builder_output(draft.builder, model->params[i].name, gradients[i]);
+    gm_mem_free(gradients);
+    return draft_finish(&draft, out, err);
 }
 
 enum gm_status gm_train_loss_program(const struct gm_model *model, const struct gm_dpo *dpo,
@@ -115,10 +123,11 @@ enum gm_status gm_train_loss_program(const struct gm_model *model, const struct 
 {
     struct draft draft;
     struct gm_dpo_loss built = {.rewards = GM_VALUE_NONE};
+    if (gm_exported_of(model) != NULL)
+        return gm_train_exported_program(model, outputs,
+                                         &(struct gm_exported_size){.samples = batch}, out, err);
     GM_TRY(draft_init(&draft, model, err));
     params_input(&draft);
-    if (gm_exported_of(model) != NULL)
-        return exported_finish(&draft, outputs, batch, out, err);
     if (model->tokens && seq > model->positions)
         gm_builder_fail(draft.builder, GM_INVALID,
                         "a sequence of %llu tokens is longer than the model's %u positions",

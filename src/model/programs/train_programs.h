@@ -33,6 +33,12 @@ enum gm_status gm_train_loss_program(const struct gm_model *model, const struct 
                                      enum gm_loss_outputs outputs, uint64_t batch, uint64_t seq,
                                      struct gm_program **out, struct gm_error *err) GM_MUST_USE;
 
+/* The same for an exported model, whose tasks may have fewer tokens than positions. */
+struct gm_exported_size;
+enum gm_status gm_train_exported_program(const struct gm_model *model, enum gm_loss_outputs outputs,
+                                         const struct gm_exported_size *size,
+                                         struct gm_program **out, struct gm_error *err) GM_MUST_USE;
+
 /* The same for the "x" and "y" of a packed task (core/packed/packed.h). */
 enum gm_status gm_train_packed_program(const struct gm_model *model, const struct gm_dpo *dpo,
                                        enum gm_loss_outputs outputs,
@@ -127,6 +133,15 @@ enum gm_status gm_train_judged_init_program(const struct gm_model *model,
 enum gm_status gm_train_reduce_program(const struct gm_model *model, uint32_t k,
                                        struct gm_program **out, struct gm_error *err) GM_MUST_USE;
 
+enum { GM_OPTIMIZER_GROUPS_MAX = 64 };
+
+/* A parameter belongs to the first group that has a part of its name among `names`. */
+struct gm_optimizer_group {
+    const json_t *names;
+    double lr;
+    double weight_decay; /* It is negative if the group follows the optimizer's own rule. */
+};
+
 /* Defaults: docs/reference/job-file.md. */
 struct gm_optimizer_config {
     enum gm_optimizer kind;
@@ -135,7 +150,12 @@ struct gm_optimizer_config {
     double momentum;          /* SGD */
     bool nesterov;            /* SGD */
     double weight_decay;
+    uint32_t group_count;
+    struct gm_optimizer_group groups[GM_OPTIMIZER_GROUPS_MAX];
 };
+
+/* Returns the index of the parameter's group, or `group_count` if it has none. */
+uint32_t gm_optimizer_group_find(const struct gm_optimizer_config *config, const char *name);
 
 struct gm_schedule_config {
     uint32_t kind; /* GM_SCHEDULE_... (core/op.h) */
@@ -157,6 +177,7 @@ struct gm_update_config {
     struct gm_schedule_config schedule;
     double clip_norm; /* 0: no clipping */
     struct gm_aggregate combine;
+    uint64_t shard_count; /* A running statistic moves by the mean of so many steps. */
 };
 
 /* inputs: <p>, state 0 of every <p>, state 1 of every <p>... (TENSOR), "loss", "count",

@@ -34,6 +34,18 @@ const char *gm_optimizer_state_prefix(enum gm_optimizer kind, uint32_t index)
     return index == 0 ? "m." : "v.";
 }
 
+uint32_t gm_optimizer_group_find(const struct gm_optimizer_config *config, const char *name)
+{
+    for (uint32_t group = 0; group < config->group_count; group++) {
+        const json_t *names = config->groups[group].names;
+        for (size_t i = 0; i < json_array_size(names); i++) {
+            if (strstr(name, json_string_value(json_array_get(names, i))) != NULL)
+                return group;
+        }
+    }
+    return config->group_count;
+}
+
 static void draft_free(struct draft *draft)
 {
     gm_mem_free(draft->params);
@@ -103,31 +115,52 @@ static gm_value node2(struct draft *draft, enum gm_op op, gm_value a, gm_value b
    the Sum rule adds: no chain that grows with the model. */
 static gm_value squares_sum(struct draft *draft)
 {
-    const uint32_t count = draft->model->param_count;
-    for (uint32_t i = 0; i < count; i++)
-        draft->squares[i] = node1(draft, GM_OP_SUM_SQUARES, draft->gradients[i], NULL);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < draft->model->param_count; i++) {
+        if (!draft->model->params[i].statistic)
+            draft->squares[count++] = node1(draft, GM_OP_SUM_SQUARES, draft->gradients[i], NULL);
+    }
     return node1(draft, GM_OP_SUM, gm_columns_join(draft->builder, draft->squares, count), NULL);
 }
 
-static gm_value learning_rate(struct draft *draft, gm_value step)
+/* Every group ends at the same share of its own learning rate. */
+static gm_value learning_rate(struct draft *draft, gm_value step, double lr)
 {
     const struct gm_schedule_config *schedule = &draft->config->schedule;
+    const double share = schedule->min_lr > 0 ? lr / draft->config->optimizer.lr : 0;
     const uint64_t attrs[5] = {
         schedule->kind,
-        gm_attr_from_f32((float)draft->config->optimizer.lr),
-        gm_attr_from_f32((float)schedule->min_lr),
+        gm_attr_from_f32((float)lr),
+        gm_attr_from_f32((float)(schedule->min_lr * share)),
         schedule->warmup_steps,
         schedule->total_steps,
     };
     return node1(draft, GM_OP_LEARNING_RATE, step, attrs);
 }
 
-/* Replaces parameter and state `i` by their next values. */
-static void param_step(struct draft *draft, uint32_t i, gm_value lr, gm_value step, gm_value scale)
+/* A statistic bypasses the optimizer, so its state stays as it is. */
+static void statistic_step(struct draft *draft, uint32_t i)
+{
+    const uint64_t share = gm_attr_from_f32(1.0f / (float)draft->config->shard_count);
+    const gm_value step = node1(draft, GM_OP_SCALE, draft->gradients[i], &share);
+    draft->params[i] = node2(draft, GM_OP_ADD, draft->params[i], step);
+    for (uint32_t s = 0; s < gm_optimizer_state_count(draft->config->optimizer.kind); s++)
+        draft->state[s][i] = node1(draft, GM_OP_COPY, draft->state[s][i], NULL);
+}
+
+/* Replaces parameter and state `i` by their next values. `rates` has the learning rate of each
+   group, followed by that of all other parameters. */
+static void param_step(struct draft *draft, uint32_t i, const gm_value *rates, gm_value step,
+                       gm_value scale)
 {
     const struct gm_optimizer_config *config = &draft->config->optimizer;
-    const uint64_t decay =
-        gm_attr_from_f32(draft->model->params[i].decay ? (float)config->weight_decay : 0.0f);
+    const struct gm_param *param = &draft->model->params[i];
+    const uint32_t group = gm_optimizer_group_find(config, param->name);
+    const bool own = group < config->group_count && config->groups[group].weight_decay >= 0;
+    const uint64_t decay = gm_attr_from_f32((float)(own ? config->groups[group].weight_decay
+                                                    : param->decay ? config->weight_decay
+                                                                   : 0));
+    const gm_value lr = rates[group];
     gm_value first;
     if (config->kind == GM_OPTIMIZER_ADAMW) {
         const uint64_t attrs[4] = {gm_attr_from_f32((float)config->beta1),
@@ -280,11 +313,19 @@ static void update_build(struct draft *draft)
                                                      : mean_take(draft, results.first, &loss);
     gm_value scale;
     gm_value squares = gradients_scale(draft, reciprocal, &scale);
-    gm_value lr = learning_rate(draft, step);
+    const struct gm_optimizer_config *optimizer = &draft->config->optimizer;
+    gm_value rates[GM_OPTIMIZER_GROUPS_MAX + 1];
+    for (uint32_t i = 0; i <= optimizer->group_count; i++)
+        rates[i] = learning_rate(
+            draft, step, i < optimizer->group_count ? optimizer->groups[i].lr : optimizer->lr);
     if (draft->inner)
         step = draft->round_steps;
-    for (uint32_t i = 0; i < draft->model->param_count; i++)
-        param_step(draft, i, lr, step, scale);
+    for (uint32_t i = 0; i < draft->model->param_count; i++) {
+        if (draft->model->params[i].statistic)
+            statistic_step(draft, i);
+        else
+            param_step(draft, i, rates, step, scale);
+    }
 
     group_output(draft, "", draft->params);
     for (uint32_t s = 0; s < state_count; s++)

@@ -17,6 +17,7 @@
 #include "train/compose/compose_classes.h"
 #include "train/compose/compose_data.h"
 #include "train/compose/compose_documents.h"
+#include "train/compose/compose_exported.h"
 #include "train/compose/compose_feeds.h"
 #include "train/compose/compose_prompts.h"
 #include "train/compose/compose_sites.h"
@@ -151,6 +152,8 @@ enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
         GM_TRY(gm_train_weighted_program(composed->model,
                                          job->grpo.only_answers ? 1 : job->grpo.temperature,
                                          samples, job->train.seq, out, err));
+    else if (gm_exported_of(composed->model) != NULL)
+        GM_TRY(gm_compose_exported_program(composed, outputs, samples, out, err));
     else
         GM_TRY(gm_train_loss_program(composed->model, pairs, outputs, samples, job->train.seq, out,
                                      err));
@@ -160,9 +163,10 @@ enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
 
 static enum gm_status update_make(struct gm_composed *out, struct gm_error *err)
 {
-    const struct gm_update_config *config = &out->job->train.update;
+    struct gm_update_config *config = &out->job->train.update;
     const struct gm_recipe *recipe = &out->recipe;
     const struct gm_task_id update = {.kind = GM_TASK_UPDATE};
+    config->shard_count = recipe->shard_count;
     GM_TRY(gm_train_judged_init_program(out->model, config->optimizer.kind, recipe->given_count > 0,
                                         recipe->judges ? recipe->shard_count : 0,
                                         &out->programs.init, err));
@@ -264,7 +268,7 @@ static void numbers_set(struct gm_composed *out, enum gm_compose_aim aim)
     const struct gm_job *job = out->job;
     struct gm_recipe *recipe = &out->recipe;
     (void)snprintf(recipe->name, sizeof recipe->name, "%s", job->name);
-    /* An exported model brings its weights, and all that it draws is dropout. */
+    /* An exported model brings its weights, and draws only while it trains. */
     recipe->seed = gm_exported_of(out->model) != NULL ? job->train.seed : job->model.init_seed;
     recipe->step_count = (uint32_t)job->train.steps;
     recipe->shard_count = (uint32_t)job->train.shards;

@@ -3,8 +3,8 @@
 #ifndef GM_TRAIN_COMPOSE_EXPORTED_H
 #define GM_TRAIN_COMPOSE_EXPORTED_H
 
-#include "data/dataset.h"
 #include "model/families/exported.h"
+#include "train/compose/compose.h"
 
 /* Imports the arrays of inputs and targets in the layout that the exported graph expects, and
    checks their ids and labels. */
@@ -17,5 +17,12 @@ enum gm_status gm_compose_fields_import(struct gm_blob_store *store,
    only in their tensors and nodes get the same hash, and so can read the same records. */
 enum gm_status gm_compose_layout_hash(const struct gm_exported *graph, struct gm_hash *out,
                                       struct gm_error *err) GM_MUST_USE;
+
+/* Builds the job's program for gradients or for evaluation. It has room for the tokens of the
+   job's fullest task, and not for their padding. */
+enum gm_status gm_compose_exported_program(const struct gm_composed *composed,
+                                           enum gm_loss_outputs outputs, uint64_t samples,
+                                           struct gm_program **out,
+                                           struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -301,7 +301,12 @@ enum gm_status gm_compose_evaluation_rows_split(struct gm_composed *out, uint64_
     uint64_t each = job->traits->evaluates_in_tasks ? job->train.batch / job->train.shards : rows;
     /* If the loss couples a batch's samples, smaller tasks would change its meaning. Drop the
        remaining rows instead. */
-    if (graph != NULL && graph->couples_samples && rows > each)
+    if (graph != NULL && rows < graph->evaluation.samples_min)
+        return gm_json_fail(job->doc, "data.validation", GM_INVALID, err,
+                            "has %" PRIu64 " samples, but the model takes no fewer than %" PRIu64,
+                            rows, graph->evaluation.samples_min);
+    if (graph != NULL && rows > each &&
+        (graph->evaluation.couples_samples || graph->evaluation.samples_min > 1))
         rows -= rows % each;
     while (rows % each != 0)
         each--;

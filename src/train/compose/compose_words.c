@@ -258,7 +258,7 @@ static void coupled_samples_warn(const struct gm_composed *composed, const struc
 {
     const struct gm_exported *graph = gm_exported_of(composed->model);
     const struct gm_job_train *train = &composed->job->train;
-    if (graph != NULL && graph->couples_samples && train->shards > 1)
+    if (graph != NULL && graph->training.couples_samples && train->shards > 1)
         say(to,
             GM_WARNING "the loss couples samples, and sees only the %" PRIu64
                        " of one shard, not the %" PRIu64 " of the batch",

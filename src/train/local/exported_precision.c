@@ -58,7 +58,8 @@ static enum gm_status gradients_compute(struct gm_exported_run *run, float *valu
     GM_TRY(gm_exported_run_batch(run, run->composed->recipe.train, 0, err));
     gm_exported_run_unprepare(run);
     for (uint32_t i = 0; i < model->param_count; i++) {
-        GM_TRY(gm_exported_run_read(run, GM_OUTPUT_GRADIENTS + i, values, err));
+        if (!model->params[i].statistic)
+            GM_TRY(gm_exported_run_read(run, GM_OUTPUT_GRADIENTS + i, values, err));
         values += gm_tensor_count(&model->params[i].desc);
     }
     return GM_OK;
@@ -140,7 +141,8 @@ enum gm_status gm_exported_precision_check(const struct gm_composed *composed, s
        it. The int8 profiles do not round constants. */
     struct comparison c = {.profile = job->profile == GM_PROFILE_FAST ? GM_PROFILE_TENSOR24
                                                                       : job->profile};
-    const uint64_t samples = gm_u64_min(SAMPLES, job->train.batch / job->train.shards);
+    const uint64_t samples = gm_u64_min(gm_u64_max(SAMPLES, graph->training.samples_min),
+                                        job->train.batch / job->train.shards);
     struct gm_program *program;
     uint32_t products = 0;
     GM_TRY(gm_train_grad_program(composed->model, samples, 0, &program, err));

@@ -114,8 +114,8 @@ enum gm_status gm_exported_run_batch(struct gm_exported_run *run, const struct g
     for (uint32_t i = 0; i < GM_EXPORTED_ARRAYS; i++)
         GM_TRY(input_samples_load(run, gm_model_value_count(run->composed->model) + i, slices[i],
                                   position, err));
-    return gm_exec_run(run->exec, &(struct gm_exec_args){.iterations = 1}, run->inputs,
-                       run->outputs, NULL, err);
+    return gm_exec_run(run->exec, &(struct gm_exec_args){.seed = position, .iterations = 1},
+                       run->inputs, run->outputs, NULL, err);
 }
 
 enum gm_status gm_exported_run_read(const struct gm_exported_run *run, uint32_t output, void *out,
