@@ -26,7 +26,10 @@ def export(
     out: StrPath,
     loss: Callable[..., Any] | None = None,
     validation: Any = None,
+    batch: int | None = None,
+    batch_norm: str | None = None,
     copies: int = 1,
+    accept: Sequence[str] = (),
     precision: str = "f32",
     federated: bool = False,
     overwrite: bool = False,
@@ -35,22 +38,25 @@ def export(
 ) -> Path:
     """Writes a PyTorch model and its data into the folder `out`, and returns the job file there.
 
-    `data` and `validation` are sized datasets of dicts or tuples with fixed shapes. `loss(model,
-    *row)`, or `loss(model, **row)`, returns the mean loss of a batch; a model that returns its own
-    loss needs none. If the dataset augments its rows, `copies` says how many versions to store.
+    `data` and `validation` are sized datasets of dicts or tuples, in which only texts may differ in
+    shape. `loss(model, *row)`, or `loss(model, **row)`, returns the mean loss of a batch; a model
+    that returns its own loss needs none. `batch` is the job's, by default 32. `batch_norm` is
+    "learn" or "frozen"; by default a layer learns if it has seen no batch yet. If the dataset
+    augments its rows, `copies` says how many versions to store.
     `precision` sets the job's precision. With `federated`, the rows are public examples, and each
     site converts its private data for the graph with `write_records`.
 
-    The loss and the gradients are first compared with PyTorch's, and warnings say how training will
-    differ. Training the job needs no PyTorch, and `Run.load_into` brings the weights back.
+    The loss and the gradients are first compared with PyTorch's. A model that would train otherwise
+    is refused, unless `accept` names that difference. Training the job needs no PyTorch, and
+    `Run.load_into` brings the weights back.
     """
     _require_torch("export")
+    from ._torch.export import Settings
     from ._torch.export import export as write
 
     folder, watch = Path(out).expanduser().absolute(), Progress(progress, cancel, None)
-    return write(
-        model, data, folder, loss, validation, copies, precision, federated, overwrite, watch
-    )
+    settings = Settings(batch, batch_norm, copies, accept, precision, federated, overwrite)
+    return write(model, data, folder, loss, validation, settings, watch)
 
 
 def write_records(
@@ -76,9 +82,12 @@ def write_records(
     return folder
 
 
-def load_into(result: StrPath, model: Any) -> None:
-    """Copies a result's trained weights into the exported PyTorch model, or into one like it."""
+def load_into(result: StrPath, model: Any, *, strict: bool = True) -> None:
+    """Copies a result's trained weights into the exported PyTorch model, or into one like it.
+
+    With `strict`, it raises if the model's frozen weights are not those that were trained with.
+    """
     _require_torch("load_into")
     from ._torch.load import load_into as load
 
-    load(Path(result).expanduser(), model)
+    load(Path(result).expanduser(), model, strict)

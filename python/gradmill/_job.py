@@ -27,7 +27,7 @@ _KEYWORDS = {
     "train.": "steps epochs batch seq shards seed clip_norm dropout eval_every eval_batches "
     "save_every early_stopping optimizer schedule diloco",
     "train.diloco.": "replicas inner_steps",
-    "train.optimizer.": "lr",
+    "train.optimizer.": "lr groups",
     "objective.": "reward_weights mask_truncated tools tool_turns result_bytes",
 }
 FIELDS = {name: at + name for at, names in _KEYWORDS.items() for name in names.split()}

@@ -68,9 +68,9 @@ class Run:
     def __fspath__(self) -> str:
         return str(self.out)
 
-    def load_into(self, model: Any) -> None:
+    def load_into(self, model: Any, *, strict: bool = True) -> None:
         """Copies the trained weights into the PyTorch model that was exported, or one like it."""
-        _export.load_into(self.out, model)
+        _export.load_into(self.out, model, strict=strict)
 
 
 def train(

@@ -162,11 +162,12 @@ def test_a_profile_that_changes_the_models_own_products_much_is_warned_of():
 
 
 def test_a_stored_export_trains_to_its_hash():
-    with tarfile.open(HERE.parents[1] / "stored/graph1.txz") as archive:
-        os.mkdir("graph1")
-        for member in filter(tarfile.TarInfo.isfile, archive):
-            Path(member.name).write_bytes(archive.extractfile(member).read())
-    assert train("graph1", "stored")["params"] == Path("graph1/params.txt").read_text().strip()
+    for name in ("graph1", "graph2"):
+        with tarfile.open(HERE.parents[1] / f"stored/{name}.txz") as archive:
+            os.mkdir(name)
+            for member in filter(tarfile.TarInfo.isfile, archive):
+                Path(member.name).write_bytes(archive.extractfile(member).read())
+        assert train(name, f"stored-{name}")["params"] == Path(name, "params.txt").read_text().strip()
 
 
 def test_a_job_in_less_memory_or_in_two_runs_has_the_same_hash():

@@ -8,7 +8,7 @@ gm_script_test(NAME python_solana SCRIPT run.sh LABELS ci_once
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> tests/python/solana -k "not killed")
 gm_script_test(NAME python_solana_killed SCRIPT run.sh LABELS all
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> tests/python/solana -k killed)
-foreach(part rules models export checkpoints sites)
+foreach(part rules models export checkpoints sites recipes random_models training)
   gm_script_test(NAME python_exported_${part} SCRIPT exported.sh LABELS all
                  ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> tests/python/exported/test_${part}.py)
 endforeach()

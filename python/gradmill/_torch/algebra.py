@@ -2,35 +2,41 @@
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
+import itertools
 import math
 from collections.abc import Callable, Sequence
-from functools import partial
+from dataclasses import replace
 from math import prod
+from typing import Any
 
 import torch
 
-from .graph import Data, Graph, Node, Number, Operand, Shape, Unsupported, Value
+from .graph import WHOLE_MAX, Data, Graph, Node, Operand, Value, agree, require_rows
+from .rows import Batch
+from .sizes import Number, Shape, Unsupported, broadcast_shapes, is_number, typical, varies
 
 _CONCAT_PARTS_MAX = 8
-_GATHER_SLICES_MAX = 64
-_ONE_HOT_ELEMENTS_MAX = 1 << 24
+# These are the values of the attribute `how` of `combine`, and of `outcomes` of `compare`.
+_HOWS = {"add": 0, "mul": 1, "div": 2, "keep": 3}
+_OUTCOMES = {"lt": 1, "eq": 2, "le": 3, "gt": 4, "ge": 6, "ne": 13, "not lt": 14, "not le": 12}
+_OUTCOMES |= {"not gt": 11, "not ge": 9}
 # A graph may hold only finite numbers, so this one stands in for infinity. It masks an attention
 # score just as well, and gives 0 rather than NaN when it is multiplied by 0.
 INFINITY = 2.0**100
 
 
-def shape_of(x: Operand) -> list[int]:
-    return [] if isinstance(x, (int, float)) else list(x.shape)
+def shape_of(x: Any) -> list[Any]:
+    return [] if is_number(x) else list(x.shape)
 
 
 def fill(g: Graph, value: Number, shape: Shape) -> Value:
-    number = math.copysign(INFINITY, value) if math.isinf(value) else float(value)
-    return Value(g.add("fill", [], [number], shape), shape)
+    if isinstance(value, (int, float)):
+        value = math.copysign(INFINITY, value) if math.isinf(value) else float(value)
+    return Value(g.add("fill", [], [value], shape), shape)
 
 
-def _constant(g: Graph, tensor: torch.Tensor) -> Value:
+def constant(g: Graph, tensor: torch.Tensor) -> Value:
     tensor = tensor.detach().float().clone(memory_format=torch.contiguous_format)
     if tensor.isnan().any():
         raise Unsupported("with a constant that is NaN")
@@ -51,16 +57,35 @@ def without_repeats(tensor: torch.Tensor) -> torch.Tensor:
     return tensor
 
 
+def _field_reuse(g: Graph, data: Data, shape: Shape) -> Node | None:
+    """Finds the field that training mode stores at the same place, and checks it on every row."""
+    for node in g.offered:
+        old, new = node.content.example, data.example
+        alike = (node.place, node.shape, old.dtype) == (g.place, tuple(shape), new.dtype)
+        if alike and agree(old.flatten(), new.flatten()):
+            break
+    else:
+        return None
+
+    def check(batch: Batch) -> None:
+        old, new = (each.on(batch).flatten() for each in (node.content, data))
+        require_rows(old == new, "the model derives other values from it in eval mode")
+
+    g.offered.remove(node)
+    g.checks.append(replace(data, compute=check))
+    return node
+
+
 def field(g: Graph, data: Data) -> Value:
     """Adds an input that is precomputed and stored with each sample.
 
     Its type must be uint8, float32, or int64, which is stored as u32.
     """
-    if not data.is_per_sample():
-        raise Unsupported("with data that is computed from several rows together")
     shape = data.shape
-    each = shape[1:] if shape[0] == g.samples else [prod(shape) // g.samples]
-    return Value(g.add("fields", [], [], [g.samples, *each], content=data), shape)
+    if not data.is_per_sample or varies([prod(shape) // g.samples]):
+        raise Unsupported("with data that is computed from several rows together")
+    dims = [g.samples, *(shape[1:] if shape[0] == g.samples else [prod(shape) // g.samples])]
+    return Value(_field_reuse(g, data, dims) or g.add("fields", [], [], dims, content=data), shape)
 
 
 def _is_bytes(data: Data) -> bool:
@@ -68,9 +93,11 @@ def _is_bytes(data: Data) -> bool:
 
 
 def _size_bytes(data: Data) -> float:
-    if not data.is_per_sample():
+    if data.constant is not None:
+        return 0
+    if not data.is_per_sample:
         return math.inf
-    return prod(data.shape) * (1 if _is_bytes(data) else 4)
+    return float(typical(prod(data.shape)) * (1 if _is_bytes(data) else 4))
 
 
 def _sources_size_bytes(g: Graph, data: Data) -> float:
@@ -79,7 +106,7 @@ def _sources_size_bytes(g: Graph, data: Data) -> float:
     def least(source: Data) -> float:
         return min(_size_bytes(source), _sources_size_bytes(g, source))
 
-    if data.translate is None:
+    if data.translate is None or (data.last_resort and data.is_per_sample):
         return math.inf
     return g.once((data, "size"), lambda: sum(map(least, data.sources)))
 
@@ -92,6 +119,8 @@ def _is_worth_computing(g: Graph, data: Data) -> bool:
     another type could force a wider type on them. A federated graph computes everything but plain
     copies of a column.
     """
+    if data.last_resort:
+        return False
     if g.federated:
         return data.reading is None
     if _sources_size_bytes(g, data) < _size_bytes(data):
@@ -100,9 +129,14 @@ def _is_worth_computing(g: Graph, data: Data) -> bool:
 
 
 def _data_as_f32_value(g: Graph, data: Data) -> Value:
-    if data.translate is not None and _is_worth_computing(g, data):
-        with contextlib.suppress(Unsupported):
-            return real(g, data.translate())
+    if data.constant is not None:
+        return compact(g, data.constant)
+    if data.translate is not None and (not data.is_per_sample or _is_worth_computing(g, data)):
+        try:
+            return compact(g, data.translate())
+        except Unsupported:
+            if not data.is_per_sample:
+                raise
     dtype = torch.uint8 if torch.is_tensor(data.example) and _is_bytes(data) else torch.float32
     if data.may_be_infinite and dtype == torch.float32:
         data = data.then(lambda x: torch.as_tensor(x).float().clamp(-INFINITY, INFINITY))
@@ -112,20 +146,18 @@ def _data_as_f32_value(g: Graph, data: Data) -> Value:
 def compact(g: Graph, x: Operand) -> Value:
     """Returns the operand as an f32 Value, which may still need broadcasting to its full shape."""
     if isinstance(x, Value):
-        return x
+        return x.source or x
     if isinstance(x, Data):
         return g.once((x, "real"), lambda: _data_as_f32_value(g, x))
-    if isinstance(x, (int, float)):
-        return fill(g, x, [])
-    return _constant(g, without_repeats(x))
+    return constant(g, without_repeats(x)) if isinstance(x, torch.Tensor) else fill(g, x, [])
 
 
 def real(g: Graph, x: Operand) -> Value:
     """Returns the operand as an f32 Value of its full shape."""
-    return broadcast(g, compact(g, x), shape_of(x))
+    return x if isinstance(x, Value) else broadcast(g, compact(g, x), shape_of(x))
 
 
-def _reshaped(g: Graph, node: Node, shape: Shape) -> Node:
+def reshaped(g: Graph, node: Node, shape: Shape) -> Node:
     dims = tuple(shape) or (1,)
     if node.shape == dims:
         return node
@@ -138,7 +170,7 @@ def _reshaped(g: Graph, node: Node, shape: Shape) -> Node:
 def stored(g: Graph, x: Operand) -> Node:
     """Returns a node that holds the operand in row-major order and in its own shape."""
     value = plain(g, real(g, x))
-    return _reshaped(g, value.node, value.shape)
+    return reshaped(g, value.node, value.shape)
 
 
 def apply(
@@ -154,7 +186,7 @@ def permute(x: Value, axes: Sequence[int]) -> Value:
     return Value(x.node, [x.shape[axis] for axis in axes], map(axes.index, x.order))
 
 
-def _unpermuted(x: Value, order: Sequence[int]) -> Value:
+def unpermuted(x: Value, order: Sequence[int]) -> Value:
     """Undoes `permute(x, order)`."""
     return permute(x, [order.index(axis) for axis in range(len(order))])
 
@@ -205,76 +237,63 @@ def view(g: Graph, x: Value, shape: Shape) -> Value:
     if x.plain:
         return Value(x.node, shape)
     try:
-        strides = torch.empty_permuted(x.shape, x.order, device="meta").view(list(shape)).stride()
+        like = torch.empty_permuted(typical(x.shape), x.order, device="meta")
+        strides = like.view(typical(list(shape))).stride()
     except (RuntimeError, ValueError):
         return Value(plain(g, x).node, shape)
     return Value(x.node, shape, sorted(range(len(shape)), key=lambda axis: -strides[axis]))
 
 
-def _with_rank(g: Graph, x: Value, rank: int) -> Value:
+def with_rank(g: Graph, x: Value, rank: int) -> Value:
     return view(g, x, [1] * (rank - len(x.shape)) + x.shape)
 
 
 def _aligned(g: Graph, values: Sequence[Value]) -> tuple[list[Value], list[int]]:
-    """Permutes all values by one order so that they are contiguous, copying only if it must."""
+    """Permutes all values by one order so that they are contiguous, copying only if it must.
+
+    A permuted layout then wins, because it is the one that a convolution chose.
+    """
     for order in (x.order for x in values):
         turned = [permute(x, order) for x in values]
         if all(x.plain for x in turned):
             return turned, order
-    return [plain(g, x) for x in values], list(range(len(values[0].shape)))
+    order = max(values, key=lambda x: (typical(prod(x.shape)), not x.plain)).order
+    return [plain(g, permute(x, order)) for x in values], order
 
 
-def _long_axes_range(x: Value) -> range:
-    """Returns the range of axes from the first to the last whose size is above 1."""
-    long = [axis for axis, size in enumerate(x.shape) if size != 1]
-    return range(long[0], long[-1] + 1) if long else range(0)
+def _geometry(g: Graph, x: Value, shape: Shape) -> tuple[Node, list[Any], list[Any]]:
+    """Describes how a contiguous x is broadcast to a shape of its rank.
 
-
-def _inner_broadcast_axes(x: Value, shape: Shape) -> list[int]:
-    """Returns the axes between x's first and last long ones along which x must be broadcast."""
-    return [axis for axis in _long_axes_range(x) if x.shape[axis] != shape[axis]]
-
-
-def _add_vector(g: Graph, x: Value, vector: Value) -> Value:
-    """Adds a vector to x with broadcasting.
-
-    Both must be contiguous and of equal rank, and the vector may need broadcasting only along
-    leading and trailing axes.
+    It returns the node, the attributes count, inner and narrow, and the result's dimensions.
     """
-    span, size = _long_axes_range(vector), prod(vector.shape)
-    outer, inner = x.shape[: span.start], x.shape[span.stop :]
-    if prod(inner) == 1:
-        op, dims = "add_row", [*outer, size]
-    else:
-        op, dims = "add_channel", [prod(outer), size, *inner]
-    y = apply(g, op, [Value(x.node, dims), Value(vector.node, [size])], [], dims)
-    return Value(y.node, x.shape)
-
-
-def _repeated_rows(g: Graph, node: Node, outer: int, size: int, inner: int) -> Node:
-    """Repeats each row of an (outer, inner) matrix, giving the shape (outer, size, inner)."""
-    shape = [outer, size, inner]
-    copies = _add_vector(g, fill(g, 0, [size, outer * inner]), Value(node, [1, outer * inner]))
-    return plain(g, Value(copies.node, shape, [1, 0, 2])).node
+    *axes, last = [axis for axis, size in enumerate(shape) if size != 1] or [-1]
+    runs = [list(run) for _, run in itertools.groupby(axes, lambda axis: x.shape[axis] == 1)]
+    runs = runs[1:] if runs and x.shape[runs[0][0]] == 1 else runs
+    if len(runs) > 3:  # One node repeats rows at only one inner place.
+        first = [shape[axis] if axis in runs[1] else size for axis, size in enumerate(x.shape)]
+        return _geometry(g, broadcast(g, x, first), shape)
+    _, count, inner = [*(prod(shape[axis] for axis in run) for run in runs), 1, 1, 1][:3]
+    narrow = last >= 0 and x.shape[last] == 1
+    return x.node, [count, inner, int(narrow)], list(shape if last < 0 else shape[: last + 1])
 
 
 def broadcast(g: Graph, x: Value, shape: Shape) -> Value:
-    x = _with_rank(g, x, len(shape))
+    x = with_rank(g, x, len(shape))
     if x.shape == list(shape):
         return x
     if x.node.op == "fill":
-        return fill(g, x.node.attrs[0], shape)
-    if prod(x.shape) == 1:
-        return apply(g, "scale_by", [fill(g, 1, shape), Value(x.node, [1])], [], shape)
-    x = plain(g, x)
-    for axis in _inner_broadcast_axes(x, shape):
-        sizes = prod(x.shape[:axis]), shape[axis], prod(x.shape[axis:])
-        node = g.once((x.node, "repeat", sizes), partial(_repeated_rows, g, x.node, *sizes))
-        x = Value(node, resized(x.shape, axis, shape[axis]))
-    return x if x.shape == list(shape) else _add_vector(g, fill(g, 0, shape), x)
+        y = fill(g, x.node.attrs[0], shape)
+    else:
+        turned = [shape[axis] for axis in x.order]
+        node, attrs, dims = _geometry(g, permute(x, x.order), turned)
+        key = node, "repeat", *attrs, *dims
+        y = Value(g.once(key, lambda: g.add("repeat", [node], attrs, dims)), turned)
+        y = unpermuted(y, x.order)
+    y.source = x
+    return y
 
 
-def resized(shape: Shape, axis: int, size: int) -> list[int]:
+def resized(shape: Shape, axis: int, size: Any) -> list[Any]:
     dims = list(shape)
     dims[axis] = size
     return dims
@@ -286,48 +305,84 @@ def unary(g: Graph, op: str, x: Operand, attrs: Sequence[Number] = ()) -> Value:
 
 
 def scale(g: Graph, x: Operand, factor: Number) -> Value:
-    return real(g, x) if factor == 1 else unary(g, "scale", x, [float(factor)])
+    if factor == 1:
+        return real(g, x)
+    return broadcast(g, unary(g, "scale", compact(g, x), [factor * 1.0]), shape_of(x))
 
 
-def binary(g: Graph, op: str, left: Operand, right: Operand) -> Value:
-    """Adds, subtracts, multiplies or divides, with PyTorch's broadcasting."""
-    shape = list(torch.broadcast_shapes(shape_of(left), shape_of(right)))
-    a, b = (_with_rank(g, compact(g, x), len(shape)) for x in (left, right))
+def _pair(g: Graph, op: str, a: Value, b: Value) -> Node:
+    """Combines or compares contiguous values. Only b may need broadcasting."""
+    if a.shape == b.shape and op in ("add", "sub", "mul", "div"):
+        return g.add(op, [a.node, reshaped(g, b.node, a.node.shape)], [], a.node.shape)
+    if op == "sub":
+        op, b = "add", scale(g, b, -1)
+    if op == "mul" and prod(b.shape) == 1:
+        return g.add("scale_by", [a.node, reshaped(g, b.node, [1])], [], a.node.shape)
+    node, attrs, dims = _geometry(g, b, a.shape)
+    x = reshaped(g, a.node, dims)
+    if op == "add" and not attrs[2] and prod(b.shape) == x.shape[-1]:
+        return g.add("add_row", [x, reshaped(g, node, x.shape[-1:])], [], dims)
+    name, how = ("combine", _HOWS[op]) if op in _HOWS else ("compare", _OUTCOMES[op])
+    return g.add(name, [x, node], [*attrs, how], dims)
+
+
+def binary(g: Graph, op: str, left: Operand, right: Operand, *, exact: bool = False) -> Value:
+    """Combines or compares two operands, with PyTorch's broadcasting.
+
+    "keep" gives `left` where `right` is 1, and 0 where it is 0, even beside a NaN. A division by a
+    number multiplies by its reciprocal, unless it must be `exact`.
+    """
+    full = broadcast_shapes(shape_of(left), shape_of(right))
+    a, b = (with_rank(g, compact(g, x), len(full)) for x in (left, right))
+    shape = broadcast_shapes(a.shape, b.shape)
     if op in ("add", "mul") and (a.node.op == "fill" or a.shape != shape == b.shape):
         a, b = b, a
-    if op in ("mul", "div") and b.node.op == "fill" and (number := b.node.attrs[0]):
-        return scale(g, broadcast(g, a, shape), number if op == "mul" else 1 / number)
-    if op == "sub" and _long_axes_range(b) and b.shape != shape:
-        op, b = "add", scale(g, b, -1)
+    number = b.node.attrs[0] if b.node.op == "fill" else None
+    if number == 0 and op in ("add", "sub"):
+        return broadcast(g, a, full)
+    if number and (op == "mul" or (op == "div" and not exact)):
+        return broadcast(g, scale(g, a, number if op == "mul" else 1 / number), full)
     (a, b), order = _aligned(g, [a, b])
-    dims = [shape[axis] for axis in order]
-    a = broadcast(g, a, dims)
-    if (
-        op == "add"
-        and _long_axes_range(b)
-        and b.shape != dims
-        and not _inner_broadcast_axes(b, dims)
-    ):
-        return _unpermuted(_add_vector(g, a, b), order)
-    if op == "mul" and not _long_axes_range(b):
-        op, other = "scale_by", _reshaped(g, b.node, [1])
-    else:
-        other = _reshaped(g, broadcast(g, b, dims).node, a.node.shape)
-    return _unpermuted(Value(g.add(op, [a.node, other], [], a.node.shape), dims), order)
+    a = broadcast(g, a, [shape[axis] for axis in order])
+    return broadcast(g, unpermuted(Value(_pair(g, op, a, b), a.shape), order), full)
+
+
+def where(g: Graph, flags: Operand, x: Operand, other: Operand) -> Value:
+    shape = broadcast_shapes(*map(shape_of, (flags, x, other)))
+    sides = (x, flags), (other, binary(g, "eq", flags, 0))
+    kept = [binary(g, "keep", *side) for side in sides if not (is_number(side[0]) and side[0] == 0)]
+    y = binary(g, "add", *kept) if len(kept) == 2 else kept[0] if kept else fill(g, 0, [])
+    return broadcast(g, compact(g, y), shape)
+
+
+def clamp(g: Graph, x: Operand, low: Operand | None, high: Operand | None) -> Value:
+    """Limits x. A NaN passes, and so does the gradient of a number that equals its limit."""
+    for op, limit in (("not lt", low), ("not gt", high)):
+        if limit is not None:
+            x = where(g, binary(g, op, x, limit), x, limit)
+    return real(g, x)
+
+
+def detach(g: Graph, x: Operand) -> Value:
+    value = real(g, x)
+    return unary(g, "convert", value, [0]) if value.node.trained else value
 
 
 def _sum_of_span(g: Graph, x: Value, start: int, stop: int) -> Value:
     outer, summed, inner = prod(x.shape[:start]), x.shape[start:stop], prod(x.shape[stop:])
+    shape = x.shape[:start] + [1] * len(summed) + x.shape[stop:]
+    if prod(summed) == 1:
+        return x
     if outer == inner == 1:
         y = apply(g, "sum", [x], [], [1])
     elif outer == 1:
         y = apply(g, "sum_rows", [Value(x.node, [*summed, inner])], [], [inner])
     elif inner == 1:
-        y = apply(g, "sum_channels", [Value(x.node, [1, outer, *summed])], [], [outer])
+        y = apply(g, "sum_cols", [Value(x.node, [*x.shape[:start], prod(summed)])], [], [outer])
     else:
-        rows = plain(g, Value(x.node, [prod(summed), outer, inner], [1, 0, 2])).node
-        y = apply(g, "sum_rows", [Value(rows, [prod(summed), outer * inner])], [], [outer * inner])
-    return Value(y.node, x.shape[:start] + [1] * len(summed) + x.shape[stop:])
+        rows = Value(x.node, [*x.shape[:stop], inner])
+        y = apply(g, "sum_axis", [rows], [prod(summed), 1], [outer, inner])
+    return Value(y.node, shape)
 
 
 def total(g: Graph, x: Value, axes: Sequence[int] | None = None) -> Value:
@@ -341,7 +396,7 @@ def total(g: Graph, x: Value, axes: Sequence[int] | None = None) -> Value:
             start -= 1
             left.remove(start)
         y = _sum_of_span(g, y, start, stop)
-    return _unpermuted(y, x.order)
+    return unpermuted(y, x.order)
 
 
 def mean(g: Graph, x: Value, axes: Sequence[int] | None = None) -> Value:
@@ -353,37 +408,32 @@ def along(g: Graph, x: Value, axis: int, function: Callable[[Value], Value]) -> 
     """Applies a function that works on the last axis to `axis`, moving as little data as it can."""
     axis %= len(x.shape)
     order = [*(each for each in x.order if each != axis), axis]
-    return _unpermuted(function(plain(g, permute(x, order))), order)
+    return unpermuted(function(plain(g, permute(x, order))), order)
 
 
-def maximum(g: Graph, left: Operand, right: Operand) -> Value:
-    """Returns the elementwise maximum, computed exactly by max pooling over pairs.
-
-    The alternative, a + relu(b - a), would round away a small number beside a large one.
-    """
-    shape = list(torch.broadcast_shapes(shape_of(left), shape_of(right))) or [1]
-    pair, order = _aligned(g, [broadcast(g, compact(g, x), shape) for x in (left, right)])
-    dims = pair[0].shape
-    line = [1, prod(dims[:-1]), 1, dims[-1]]
-    lines = concat(g, [Value(x.node, line) for x in pair], 2)
-    y = _unpermuted(Value(apply(g, "max_pool2d", [lines], [2, 1, 2, 1], line).node, dims), order)
-    return y if shape_of(left) or shape_of(right) else view(g, y, [])
-
-
-def minimum(g: Graph, left: Operand, right: Operand) -> Value:
-    return scale(g, maximum(g, scale(g, left, -1), scale(g, right, -1)), -1)
+def largest(g: Graph, x: Value, axis: int) -> Value:
+    """Returns the maximum along an axis, which is kept. The first of equals gets the gradient."""
+    at, y = x.order.index(axis % len(x.shape)), permute(x, x.order)
+    outer, size, inner = prod(y.shape[:at]), y.shape[at], prod(y.shape[at + 1 :])
+    # A window may have 65,535 pixels, so a longer axis takes two of them.
+    g.limit(size, WHOLE_MAX)
+    side = size if varies([size]) else min(size, 1 << 15)
+    g.limit(side, (1 << 16) - 1)
+    count = -(-size // side)
+    image = Value(y.node, [outer, size, 1, inner])
+    node = apply(g, "max_pool", [image], [side, 1, 0, 0, side, 1], [outer, count, 1, inner]).node
+    z = unpermuted(Value(node, resized(y.shape, at, count)), x.order)
+    return z if count == 1 else largest(g, z, axis)
 
 
-def narrow(g: Graph, x: Value, axis: int, start: int, size: int) -> Value:
+def narrow(g: Graph, x: Value, axis: int, start: Any, size: Any) -> Value:
     if size == x.shape[axis]:
         return x
-    if size == 0:
-        raise Unsupported("with an empty result")
     at, y = x.order.index(axis % len(x.shape)), permute(x, x.order)
     outer, inner = y.shape[:at], prod(y.shape[at + 1 :])
     rows = Value(y.node, [*outer, y.shape[at] * inner])
     part = apply(g, "slice_cols", [rows], [start * inner, size * inner], [*outer, size * inner])
-    return _unpermuted(Value(part.node, resized(y.shape, at, size)), x.order)
+    return unpermuted(Value(part.node, resized(y.shape, at, size)), x.order)
 
 
 def concat(g: Graph, parts: Sequence[Value], axis: int) -> Value:
@@ -397,11 +447,13 @@ def concat(g: Graph, parts: Sequence[Value], axis: int) -> Value:
     dims = resized(parts[0].shape, at, sum(x.shape[at] for x in parts))
     rows = [Value(x.node, [*dims[:at], prod(x.shape[at:])]) for x in parts]
     y = apply(g, "concat_cols", rows, [], [*dims[:at], prod(dims[at:])])
-    return _unpermuted(Value(y.node, dims), order)
+    return unpermuted(Value(y.node, dims), order)
 
 
 def pad(g: Graph, x: Value, axis: int, before: int, after: int, value: Number) -> Value:
     """Pads an axis with `value` at both ends. A negative `before` or `after` crops instead."""
+
+    before, after = int(before), int(after)
 
     def border(size: int) -> list[Value]:
         return [fill(g, value, resized(x.shape, axis, size))] if size > 0 else []
@@ -410,40 +462,63 @@ def pad(g: Graph, x: Value, axis: int, before: int, after: int, value: Number) -
     return concat(g, [*border(before), kept, *border(after)], axis)
 
 
-def repeat_each(g: Graph, x: Value, axis: int, count: int) -> Value:
+def repeat_each(g: Graph, x: Value, axis: int, count: Any) -> Value:
     """Repeats each position along an axis, as repeat_interleave does."""
     axis %= len(x.shape)
     single = view(g, x, [*x.shape[: axis + 1], 1, *x.shape[axis + 1 :]])
-    copies = concat(g, [Value(plain(g, single).node, single.shape)] * count, axis + 1)
+    copies = broadcast(g, plain(g, single), resized(single.shape, axis + 1, count))
     return view(g, copies, resized(x.shape, axis, x.shape[axis] * count))
 
 
-def gather(g: Graph, x: Value, axis: int, ids: Sequence[int]) -> Value:
-    """Selects the constant indices `ids` along an axis.
+def iota(g: Graph, size: Any) -> Value:
+    """Returns the numbers from 0 to below `size`."""
+    g.limit(size, WHOLE_MAX)
+    node = g.once(("iota", size), lambda: g.add("iota", [], [size], [size]))
+    return g.once(node, lambda: unary(g, "convert", Value(node, [size]), [0]))
 
-    Indices are mostly consecutive, so each run becomes a slice. With too many runs, a matmul with a
-    one-hot matrix selects them instead.
-    """
-    starts = [at for at in range(len(ids)) if at == 0 or ids[at] != ids[at - 1] + 1]
-    if len(starts) <= _GATHER_SLICES_MAX:
+
+def whole(g: Graph, x: Operand) -> Value:
+    """Converts whole numbers to u32, which only serves as an operand of `apply`."""
+    return unary(g, "convert", plain(g, real(g, x)), [1])
+
+
+def rows_at(g: Graph, table: Value, ids: Value) -> Value:
+    """Looks up rows of a matrix by u32 indices."""
+    return apply(g, "embedding", [table, ids], [], [*(ids.shape or [1]), table.shape[1]])
+
+
+def _taps_table(rows: torch.Tensor, cols: torch.Tensor, weights: torch.Tensor, count: int) -> Any:
+    """Lists the columns and weights of a sparse matrix for each of its `count` rows."""
+    rows, order = rows.sort(stable=True)
+    places = torch.arange(len(rows)) - torch.searchsorted(rows, rows)
+    table = torch.tensor([-1.0, 0]).repeat(count, int(places.max()) + 1, 1)
+    table[rows, places] = torch.stack([cols[order].float(), weights[order]], 1)
+    return table.flatten(1)
+
+
+def resample(g: Graph, x: Value, axis: int, size: int, taps: Sequence[torch.Tensor]) -> Value:
+    """Gives an axis a new size. `taps` are the new and old positions and the weights of a map."""
+    at, y = x.order.index(axis % len(x.shape)), permute(x, x.order)
+    new, old, weights = taps
+    tables = _taps_table(new, old, weights, size), _taps_table(old, new, weights, int(y.shape[at]))
+    inner = prod(y.shape[at + 1 :])
+    rows, dims = Value(y.node, [*y.shape[: at + 1], inner]), [*y.shape[:at], size, inner]
+    z = apply(g, "resample", [rows, *(constant(g, each) for each in tables)], [1], dims)
+    return unpermuted(Value(z.node, resized(y.shape, at, size)), x.order)
+
+
+def gather(g: Graph, x: Value, axis: int, ids: torch.Tensor) -> Value:
+    """Selects a constant vector of indices along an axis. A few runs of them become slices."""
+    axis %= len(x.shape)
+    starts = [0, *((ids.diff() != 1).nonzero().flatten() + 1).tolist()]
+    if len(starts) <= _CONCAT_PARTS_MAX:
         runs = zip(starts, [*starts[1:], len(ids)])
-        return concat(g, [narrow(g, x, axis, ids[at], stop - at) for at, stop in runs], axis)
-    if len(ids) * x.shape[axis] > _ONE_HOT_ELEMENTS_MAX:
-        raise Unsupported("with many constant indices")
-    one_hot = torch.nn.functional.one_hot(torch.tensor(ids), x.shape[axis])
-    return contract(g, x, axis, one_hot.float())
-
-
-def contract(g: Graph, x: Value, axis: int, matrix: torch.Tensor) -> Value:
-    """Applies a constant matrix (new size, old size) to one axis of x."""
+        parts = [narrow(g, x, axis, int(ids[at]), stop - at) for at, stop in runs]
+        return concat(g, parts, axis)
+    g.limit(x.shape[axis], WHOLE_MAX)
     at, y = x.order.index(axis), permute(x, x.order)
-    outer, (new, old), inner = prod(y.shape[:at]), matrix.shape, prod(y.shape[at + 1 :])
-    if inner == 1:
-        y = apply(g, "matmul", [Value(y.node, [outer, old]), matrix], [0, 1, 0], [outer, new])
-    else:
-        pair = [
-            broadcast(g, real(g, matrix), [outer, new, old]),
-            Value(y.node, [outer, old, inner]),
-        ]
-        y = apply(g, "matmul", pair, [0, 0, 1], [outer, new, inner])
-    return Value(y.node, resized(x.shape, axis, new), x.order if not x.plain else ())
+    if prod(y.shape[:at]) != 1:
+        return resample(g, x, axis, len(ids), [torch.arange(len(ids)), ids, torch.ones(len(ids))])
+    table = Value(y.node, [y.shape[at], prod(y.shape[at + 1 :])])
+    rows = rows_at(g, table, whole(g, constant(g, ids)))
+    return unpermuted(Value(rows.node, resized(y.shape, at, len(ids))), x.order)

@@ -8,11 +8,13 @@ from typing import Any
 
 import torch
 
-from . import algebra
+from . import algebra, padding
 from .algebra import apply, binary, pad, permute, real, resized, scale, view
-from .graph import Data, Graph, Operand, Shape, Value, require_rows, then
-from .layers import dropout
-from .rules import is_bool, matmul, rule, softmax
+from .draws import dropout
+from .functions import is_bool, softmax
+from .graph import Data, Graph, Operand, Value, constant_of, require_rows, then
+from .rules import matmul, rule
+from .sizes import Shape, varies
 
 # This is added to a masked key's score. It outweighs any real score, and is exact in every numeric
 # profile.
@@ -22,10 +24,10 @@ _HIDDEN_SCORE = -(2.0**30)
 _MASK_COLUMNS = 8
 
 
-def _hidden(mask: torch.Tensor, samples: int, length: int) -> torch.Tensor:
+def _hidden(mask: torch.Tensor, length: int) -> torch.Tensor:
     """Returns a bool tensor (sample, head, query, key) that is true where the key is masked."""
     hidden = ~mask if mask.dtype == torch.bool else mask <= -1e4
-    return hidden.expand(torch.broadcast_shapes(hidden.shape, [samples, 1, length, length]))
+    return hidden.expand(torch.broadcast_shapes(hidden.shape, [1, 1, length, length]))
 
 
 def _only_hides(mask: torch.Tensor) -> torch.Tensor:
@@ -42,32 +44,30 @@ def _fits(hidden: torch.Tensor, causal: bool) -> torch.Tensor:
     return (hidden == hidden[:, :1, -1:] | later) & ~hidden.all(-1, keepdim=True)
 
 
-def _padding(
-    g: Graph, mask: Operand, samples: int, length: int
-) -> tuple[Value | None, bool] | None:
-    """Splits a mask into a score for each key of each sample, and whether it is causal.
+def _padding(g: Graph, mask: Operand, length: int) -> tuple[Any, bool] | None:
+    """Splits a mask into the keys that it hides in each sample, if any, and whether it is causal.
 
     It returns None for a mask that does more than hide padding and later tokens.
     """
-    given = mask.example if isinstance(mask, Data) else mask
-    if not torch.is_tensor(given) or not _only_hides(given).all():
+    fixed = constant_of(mask)
+    by_rows = isinstance(mask, Data) and mask.reads_rows and mask.is_per_sample
+    given = mask.example if isinstance(mask, Data) and by_rows else fixed
+    if given is None or not _only_hides(given).all():
         return None
-    example = _hidden(given, samples, length)
+    example = _hidden(given, length)
     causal = length > 1 and bool(example[:, :, 0, 1:].all() and not _fits(example, False).all())
     if not _fits(example, causal).all():
         return None
 
     def keys(each: torch.Tensor) -> torch.Tensor:
-        hidden = _hidden(each, samples, length)
-        if isinstance(mask, Data):
-            message = "the attention mask must hide only padding, and leave each query a key"
-            good = _fits(hidden, causal) & _only_hides(each)
-            require_rows(good.reshape(g.samples, -1), message)
+        hidden = _hidden(each, length)
+        message = "the attention mask must hide only padding, and leave each query a key"
+        require_rows(_fits(hidden, causal) & _only_hides(each), message)
         return hidden[:, 0, -1]
 
-    if not isinstance(mask, Data) and not keys(given).any():
-        return None, causal
-    return scale(g, then(mask, keys), _HIDDEN_SCORE), causal
+    if fixed is not None:
+        return keys(fixed) if keys(fixed).any() else None, causal
+    return then(mask, keys, [[1, 1, 1, 1, *algebra.shape_of(mask)][-4], length]), causal
 
 
 def _once(g: Graph, function: Callable[..., Any], mask: Operand, *sizes: int) -> Any:
@@ -78,37 +78,52 @@ def _once(g: Graph, function: Callable[..., Any], mask: Operand, *sizes: int) ->
     return g.once((function, id(mask), sizes), lambda: (function(g, mask, *sizes), mask))[0]
 
 
-def _fused(
-    g: Graph, qkv: list[Value], scores: Value | None, causal: bool, factor: float, p: float
-) -> Value:
-    """Builds attention from the fused `attention` operation, which takes no padding mask.
+def _with_mask_columns(g: Graph, qkv: list[Value], hidden: Operand) -> list[Value]:
+    """Gives each head more columns: ones in q, and in k a score that hides the key or not."""
+    q, k, v = qkv
+    scores = scale(g, hidden, _HIDDEN_SCORE)
+    scores.node.note = f"Every row is padded to {q.shape[1]} tokens, which all cost time."
+    column = view(g, scores, [*scores.shape, 1, 1])
+    k = algebra.concat(g, [k, algebra.broadcast(g, column, [*k.shape[:3], _MASK_COLUMNS])], 3)
+    return [pad(g, q, 3, 0, _MASK_COLUMNS, 1), k, pad(g, v, 3, 0, _MASK_COLUMNS, 0)]
 
-    To mask padding, each head gets extra columns: ones in q, and the key's entry of `scores` in k.
+
+def _fused(g: Graph, qkv: list[Value], hidden: Any, causal: bool, factor: float, p: float) -> Value:
+    """Builds attention from the fused operation, which can hide only the keys before a first one.
+
+    If the loss does not read padded positions, the padding is turned to the front, or is hidden by
+    the causal mask anyway. Otherwise the queries there must be right too, and the heads grow.
     """
-    q, k, v = (permute(x, [0, 2, 1, 3]) for x in qkv)
-    (samples, length, heads, size), groups = q.shape, k.shape[2]
-    if scores is not None:
-        scores.node.note = f"Every row is padded to {length} tokens, which all cost time."
-        shape = [samples, length, groups, _MASK_COLUMNS]
-        k = algebra.concat(
-            g, [k, algebra.broadcast(g, view(g, scores, [*shape[:2], 1, 1]), shape)], 3
-        )
-        q, v = pad(g, q, 3, 0, _MASK_COLUMNS, 1), pad(g, v, 3, 0, _MASK_COLUMNS, 0)
-    rows = [view(g, x, [samples, length, prod(x.shape[2:])]) for x in (q, k, v)]
+    qkv = [permute(x, [0, 2, 1, 3]) for x in qkv]
+    (samples, length, heads, size), groups = qkv[0].shape, qkv[1].shape[2]
+    skips = padding.can_skip(g, hidden)
+    if hidden is not None and not skips:
+        qkv = _with_mask_columns(g, qkv, hidden)
+    rows = [view(g, x, [samples, length, prod(x.shape[2:])]) for x in qkv]
+    turn = (
+        g.once((hidden, "turn"), lambda: padding.Turn(g, hidden)) if skips and not causal else None
+    )
+    if turn is not None:
+        rows = [*(turn.to_front(x) for x in rows), turn.first_keys]
     y = apply(g, "attention", rows, [heads, groups, int(causal), factor], rows[0].shape)
     if p:
         y.node.note = "The dropout of attention weights is left out."
-    return permute(algebra.narrow(g, view(g, y, q.shape), 3, 0, size), [0, 2, 1, 3])
+    if skips:
+        y = padding.watched(g, y if turn is None else turn.back(y), real(g, hidden))
+    return permute(algebra.narrow(g, view(g, y, qkv[0].shape), 3, 0, size), [0, 2, 1, 3])
 
 
 def _bias(g: Graph, mask: Operand) -> tuple[Operand, Operand]:
     """Returns the bias that a mask adds to the scores, and whether each query has a visible key."""
-    if not is_bool(mask):
-        if isinstance(mask, Value):
-            return mask, 1
-        return mask, then(mask, lambda m: (m > -torch.inf).any(-1, keepdim=True))
-    bias = scale(g, binary(g, "sub", algebra.compact(g, mask), 1), algebra.INFINITY)
-    return bias, then(mask, lambda m: m.any(-1, keepdim=True))
+    if is_bool(mask):
+        small = algebra.compact(g, mask)
+        has_key = binary(g, "gt", algebra.total(g, small, [-1]), 0)
+        return scale(g, binary(g, "sub", small, 1), algebra.INFINITY), has_key
+    if isinstance(mask, Value):
+        return mask, 1
+    # A mask with the least f32 hides no row: PyTorch then weights all keys equally.
+    shape = [*algebra.shape_of(mask)[:-1], 1]
+    return mask, then(mask, lambda m: (m > -torch.inf).any(-1, keepdim=True), shape)
 
 
 def _unfused(
@@ -134,13 +149,14 @@ def _attention(
     q, k, v = qkv = [real(g, x) for x in (query, key, value)]
     mask, causal, p = rest["attn_mask"], rest["is_causal"], rest["dropout_p"]
     factor = q.shape[-1] ** -0.5 if rest["scale"] is None else float(rest["scale"])
-    if len(q.shape) == len(k.shape) == 4 and k.shape == v.shape == resized(q.shape, 1, k.shape[1]):
-        split = (None, False) if mask is None else _once(g, _padding, mask, q.shape[0], q.shape[2])
+    is_usual = len(q.shape) == len(k.shape) == 4 and not varies(q.shape[1:])
+    if is_usual and k.shape == v.shape == resized(q.shape, 1, k.shape[1]):
+        split = (None, False) if mask is None else _once(g, _padding, mask, q.shape[2])
         if split is not None and k.shape[1] <= q.shape[1]:
             return _fused(g, qkv, split[0], causal or split[1], factor, p)
     bias, has_key = (None, 1) if mask is None else _once(g, _bias, mask)
     if causal:
-        later = torch.full([q.shape[-2], k.shape[-2]], -torch.inf).triu(1)
+        later = torch.full([int(q.shape[-2]), int(k.shape[-2])], -torch.inf).triu(1)
         bias = later if bias is None else binary(g, "add", bias, later)
     # PyTorch outputs zeros for a query whose keys are all masked, such as a padding token with no
     # real token in its sliding window.

@@ -14,6 +14,7 @@ from .._errors import Error, error
 from .._library import Record
 from .document import Document
 from .graph import Data, Node
+from .parts import Parts
 from .records import Source, type_name
 from .rows import Batch, Rows
 
@@ -70,7 +71,7 @@ def _source(node: Node, rows: Rows) -> Source:
         place = node.place
         raise error(
             "UNSUPPORTED",
-            f"{place.operation}, in {place.module} ({place.line}), reads what PyTorch computes "
+            f"{place.operation}, {place}, reads what PyTorch computes "
             f"from the columns {keys}, and a site runs none of that code. Compute it in the "
             "dataset, as every site then must, and pass it to the model as a column",
         )
@@ -85,9 +86,18 @@ def _source(node: Node, rows: Rows) -> Source:
     return source
 
 
-def describe(document: Document, rows: Rows) -> list[Record]:
+def describe(document: Document, parts: Parts, rows: Rows) -> list[Record]:
     """Returns the "columns" entry of graph.json, or raises if federated sites cannot train it."""
-    if document.graph["couples_samples"]:
+    for _, place in parts.graph.branches:
+        message = f"Python branches on the data {place}, and a site could not check its records"
+        raise error("UNSUPPORTED", message)
+    if parts.steps:
+        message = "sites cannot share the statistics of a batch norm that learns"
+        raise error(
+            "UNSUPPORTED",
+            f'{message}; use group norm, or a pretrained model with batch_norm="frozen"',
+        )
+    if parts.training.couples_samples or not parts.training.takes_one_sample:
         message = "the loss of a batch is not the mean of its samples' losses"
         raise error("UNSUPPORTED", f"{message}, and a site runs one record at a time")
     fields = (node for _, nodes in document.arrays.values() for node in nodes)

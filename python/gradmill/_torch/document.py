@@ -1,117 +1,82 @@
-"""Merges the graphs traced for two batch sizes into one graph.json that suits any batch size.
-
-See docs/internals/format-graph.md.
-"""
+"""Writes a translated model as graph.json. See docs/internals/format-graph.md."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 import torch
 
-from .._errors import Error, error
+from .._errors import error
 from .._library import Record
-from .graph import Node, Number
-from .translate import Translation
+from . import sizes
+from .graph import Node
+from .parts import Part, Parts
+from .step import Step
+from .trace import SAMPLES_MAX
 
 _TENSORS = ("parameters", "frozen", "constants")
-_WITH_DIMS = ("fill", "iota", "reshape", "permute")
+_WITH_DIMS = "fill iota reshape permute repeat sum_axis resample conv_grad_x max_pool "
+_WITH_DIMS += "random_uniform random_normal"
 _TYPES = {torch.uint8: "u8", torch.int64: "u32", torch.float32: "f32"}
 _RESERVED_NAMES = ("x", "y", "seed", "step", "loss", "count")
 _NAME_BYTES_MAX = 120
 
 
-def _batch_dependence_error(node: Node) -> Error:
-    place = node.place
-    return error(
-        "UNSUPPORTED",
-        f"{place.operation}, in {place.module} ({place.line}), depends on the batch size in a way "
-        "that one graph cannot have: sizes must be linear in it, and constants the same for every "
-        "sample",
-    )
-
-
-def _linear_fit(values: Sequence[float], sizes: Sequence[int]) -> list[float]:
-    slope = (values[1] - values[0]) / (sizes[1] - sizes[0])
-    start = values[0] - slope * sizes[0]
-    return [0.0 if abs(start) < 1e-9 * abs(slope) else start, slope]
-
-
-def _batch_size_formula(node: Node, values: Sequence[Number], sizes: Sequence[int]) -> Any:
-    """Expresses an attribute or a dimension as a function of the batch size, from two values.
-
-    It is constant or linear, except that a float which shrinks with the batch is assumed to be a
-    mean's factor 1/n. The module `check` tests that assumption.
-    """
-    if values[0] == values[1]:
-        return values[0]
-    if isinstance(values[0], float):
-        if 0 < abs(values[1]) < abs(values[0]):
-            return [1.0, 0.0, *_linear_fit([1 / value for value in values], sizes)]
-        return _linear_fit(values, sizes)
-    start, slope = _linear_fit(values, sizes)
-    if slope % 1 or slope < 0 or start + slope < 0:
-        raise _batch_dependence_error(node)
-    return [int(start), int(slope)]
-
-
-def _check_same(small: Translation, large: Translation) -> None:
-    numbers = {node: at for each in (small, large) for at, node in enumerate(each.nodes)}
-
-    def outline(node: Node) -> object:
-        shape = node.shape[1:] if node.op == "fields" else len(node.shape)
-        return node.op, node.name, shape, [numbers[each] for each in node.inputs]
-
-    # Both node lists end with the loss, so if their lengths differ, this loop finds a mismatch.
-    for a, b in zip(small.nodes, large.nodes):
-        if outline(a) != outline(b) or (a.op == "constants" and not a.content.equal(b.content)):
-            raise _batch_dependence_error(a)
-    if len(small.nodes) != len(large.nodes):
-        raise _batch_dependence_error(small.loss)
-
-
-def _divides_by_batch(small: Translation, large: Translation) -> bool:
-    """Returns whether the graph divides by a value of the whole batch, as a weighted mean does.
-
-    Such a divisor, which a masked mean has too, makes one sample's gradient depend on the others. A
-    test on a few rows could miss that.
-    """
-    of_rows: set[Node] = set()
-    of_batch: set[Node] = set()
-    for other, node in zip(small.nodes, large.nodes):
-        if node.op == "fields" or of_rows.intersection(node.inputs):
-            of_rows.add(node)
-            if other.shape == node.shape or of_batch.intersection(node.inputs):
-                of_batch.add(node)
-    return any(node.op == "div" and node.inputs[1] in of_batch for node in large.nodes)
-
-
 class Document:
-    """An exported graph. `graph` is its JSON, and `arrays` has the dtype and fields of x and y."""
+    """An exported graph. `graph` is its JSON, and `arrays` has the dtype and fields of x and y.
 
-    def __init__(self, small: Translation, large: Translation) -> None:
-        _check_same(small, large)
-        self.translation = large
-        self.divides_by_batch = _divides_by_batch(small, large)
-        self.notes = list(dict.fromkeys(node.note for node in large.nodes if node.note))
-        self._sources = {op: [n for n in large.nodes if n.op == op] for op in (*_TENSORS, "fields")}
+    With `compared`, it is only that part, with these results in place of its random draws, and with
+    the parameter `watcher` that shows whether padding is read.
+    """
+
+    def __init__(
+        self, step: Step, parts: Parts, compared: tuple[Part, Mapping[Node, Any]] | None = None
+    ) -> None:
+        self._step, self._parts, self._compared = step, parts, compared
+        self._stand_ins = {
+            node: replace(node, op="constants", inputs=[], shape=x.shape or (1,), content=x.float())
+            for node, x in (compared[1] if compared else {}).items()
+        }
+        self.nodes = self._needed()
+        self.notes = list(dict.fromkeys(node.note for node in self._noted if node.note))
+        self._sources = {op: [n for n in self.nodes if n.op == op] for op in (*_TENSORS, "fields")}
         self.arrays = self._arrays()
         self._names = self._tensor_names()
+        unnamed = (node for node in self._sources["parameters"] if not node.name)
+        self.watcher = next((self._names[node] for node in unnamed), None)
         fields = [(array, node) for array, (_, nodes) in self.arrays.items() for node in nodes]
-        pairs = [pair for pair in zip(small.nodes, large.nodes) if pair[0].op not in self._sources]
-        order = [*self._names, *(node for _, node in fields), *(node for _, node in pairs)]
+        computed = [node for node in self.nodes if node.op not in self._sources]
+        order = [*self._names, *(node for _, node in fields), *computed]
         self._numbers = {node: at for at, node in enumerate(order)}
-        sizes = small.graph.samples, large.graph.samples
+        renamed = {new: old.name for old, new in self._names.items() if old.name not in ("", new)}
         self.graph: Record = {
             "model_type": "gradmill-graph",
-            "version": 1,
-            **{op: [[self._names[n], n.shape] for n in self._sources[op]] for op in _TENSORS},
+            "version": 2,
+            **{op: [self._tensor(node) for node in self._sources[op]] for op in _TENSORS},
             **{array: dtype for array, (dtype, _) in self.arrays.items()},
             "fields": [[f"field.{at}", a, node.shape[1:]] for at, (a, node) in enumerate(fields)],
-            "nodes": [self._node(a, b, sizes) for a, b in pairs],
-            **self._outputs(),
+            "masks": [self._numbers[node] - len(self._names) for node in parts.graph.masks],
+            "nodes": [self._node(node) for node in computed],
+            "pytorch": {"version": str(torch.__version__), "names": renamed},
         }
+        self.outputs_write()
+
+    def _resolved(self, node: Node) -> Node:
+        if node.op == "draw" or (node.op == "watch" and not self._compared):
+            return self._stand_ins.get(node) or self._resolved(node.inputs[0])
+        return node
+
+    def _needed(self) -> list[Node]:
+        g, part = self._parts.graph, self._compared and self._compared[0]
+        ends = [part.loss, part.count or part.loss, *g.masks] if part else self._parts.outputs()
+        self._noted = g.needed(ends)
+        found = set(map(self._resolved, ends))
+        for node in reversed(self._noted):
+            if node in found:
+                found.update(map(self._resolved, node.inputs))
+        return [node for node in (*self._stand_ins.values(), *self._noted) if node in found]
 
     def _arrays(self) -> dict[str, tuple[str, list[Node]]]:
         """Assigns the per-sample inputs to the two data arrays "x" and "y", one dtype in each."""
@@ -122,9 +87,9 @@ class Document:
             raise error("USAGE", "the loss does not depend on the data")
         if len(by_type) == len(_TYPES):
             by_type["f32"] += by_type.pop("u8")
-            self.notes.append(
-                "Bytes are stored as f32, since the rows also have indices and floats."
-            )
+            if any(x.dtype == torch.uint8 for x in self._parts.probes[0].columns):
+                note = "Bytes are stored as f32, since the rows also have indices and floats."
+                self.notes.append(note)
         return dict(zip(("x", "y"), [*by_type.items(), ("u8", [])]))
 
     def _tensor_names(self) -> dict[Node, str]:
@@ -136,37 +101,65 @@ class Document:
             names[node] = node.name if fits and not taken else f"tensor.{at}"
         return names
 
-    def _node(self, small: Node, large: Node, sizes: Sequence[int]) -> list[Any]:
-        attrs = [_batch_size_formula(large, pair, sizes) for pair in zip(small.attrs, large.attrs)]
-        dims = zip(small.shape, large.shape) if large.op in _WITH_DIMS else ()
-        entry = [large.op, [self._numbers[node] for node in large.inputs], attrs]
-        entry.append([_batch_size_formula(large, pair, sizes) for pair in dims])
+    def _tensor(self, node: Node) -> list[Any]:
+        entry = [self._names[node], node.shape]
+        is_weight = node.op == "parameters" and node.name in self._step.weights
+        is_spared = is_weight and len(node.shape) > 1 and not self._step.is_decayed(node.name)
+        return [*entry, False] if is_spared else entry
+
+    def _number(self, node: Node) -> int:
+        return self._numbers[self._resolved(node)]
+
+    def _node(self, node: Node) -> list[Any]:
+        dims = node.shape if node.op in _WITH_DIMS.split() else ()
+        entry = ["add" if node.op == "watch" else node.op, [self._number(x) for x in node.inputs]]
+        entry += [[sizes.written(x) for x in numbers] for numbers in (node.attrs, dims)]
         while not entry[-1]:
             entry.pop()
         return entry
 
-    def _outputs(self) -> Record:
-        made = self.translation
-        nodes = {"loss": made.loss, "count": made.count}
-        if made.classifier is not None:
-            nodes.update(zip(("logits", "labels"), made.classifier.inputs))
-        renamed = {
-            name: node.name for node, name in self._names.items() if node.name not in ("", name)
-        }
-        outputs = {key: self._numbers[node] for key, node in nodes.items() if node is not None}
-        return {**outputs, "pytorch": {"version": str(torch.__version__), "names": renamed}}
+    def _part(self, part: Part) -> Record:
+        allowed = self._parts.graph.allowed
+        entry: Record = {name: self._number(node) for name, node in part.outputs().items()}
+        entry["couples_samples"] = part.couples_samples
+        if part.prediction is not None:
+            entry["measure"] = part.prediction[0]
+        if not part.takes_one_sample:
+            entry["samples_min"] = allowed[0]
+        if allowed[-1] < SAMPLES_MAX:
+            entry["samples_max"] = allowed[-1]
+        return entry
+
+    def outputs_write(self) -> None:
+        """Writes what the parts say of themselves, which changes as more of their rows are seen."""
+        parts = self._parts
+        if self._compared:
+            part = self._compared[0]
+            self.graph.update(
+                loss=self._number(part.loss), count=part.count and self._number(part.count)
+            )
+            return
+        self.graph.update(self._part(parts.training))
+        if parts.steps:
+            self.graph["statistics"] = [
+                list(map(self._number, pair)) for pair in parts.steps.items()
+            ]
+        if parts.evaluation is not parts.training:
+            self.graph["evaluation"] = self._part(parts.evaluation)
 
     def trained(self) -> dict[str, str]:
         """Maps each trained parameter's name in our files to its name in the PyTorch model."""
-        return {self._names[node]: node.name for node in self._sources["parameters"]}
+        nodes = (node for node in self._sources["parameters"] if node.name in self._step.weights)
+        return {self._names[node]: node.name for node in nodes}
 
     def frozen(self) -> list[str]:
         """Returns the PyTorch names of the parameters that the graph uses but does not train."""
         return [node.name for node in self._sources["frozen"]]
 
-    def tensors(self, weights: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
-        """Returns the tensors to write to model.safetensors, by name."""
+    def tensors(self, changed: Mapping[str, torch.Tensor]) -> dict[str, torch.Tensor]:
+        """Returns the tensors to write to model.safetensors, with other values for some."""
+        named = {**self._step.weights, **self._step.statistics, **changed}
         return {
-            name: (weights[node.name] if node.name else node.content).detach().reshape(node.shape)
+            name: named.get(node.name, node.content).detach().float().reshape(node.shape)
             for node, name in self._names.items()
         }

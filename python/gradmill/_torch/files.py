@@ -8,6 +8,7 @@ import shutil
 from collections.abc import Iterable, Mapping, Sequence
 from math import prod
 from pathlib import Path
+from typing import Any
 
 import numpy.lib.format
 import safetensors.torch
@@ -24,13 +25,21 @@ _NUMPY_TYPES = {"u8": "|u1", "u32": "<u4", "f32": "<f4"}
 
 def _fields_packed(fields: Sequence[Node], batch: Batch) -> torch.Tensor:
     """Concatenates the fields into one row per sample. Without fields, a row is a single zero."""
-    samples = len(batch.indices)
-    parts = [node.content.on(batch).reshape(samples, -1) for node in fields]
+    samples = len(batch)
+    parts = [node.content.on(batch).detach().reshape(samples, -1) for node in fields]
     rows = torch.cat(parts or [torch.zeros(samples, 1)], 1)
     if rows.is_floating_point() and not rows.isfinite().all():
         position = int((~rows.isfinite()).nonzero()[0, 0])
         raise batch.error(position, "it has, or the model derives from it, a NaN or an infinity")
     return rows
+
+
+def rows_of(document: Document, batch: Batch) -> dict[str, Any]:
+    """Returns a batch's rows of the arrays x and y."""
+    return {
+        array: _fields_packed(fields, batch).numpy().astype(_NUMPY_TYPES[dtype])
+        for array, (dtype, fields) in document.arrays.items()
+    }
 
 
 def write_arrays(

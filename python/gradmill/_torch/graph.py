@@ -7,6 +7,8 @@ masks, positions and shifted labels need no operation of ours.
 
 from __future__ import annotations
 
+import bisect
+import functools
 import math
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
@@ -14,30 +16,29 @@ from typing import Any, TypeVar, Union
 
 import torch
 
+from . import sizes
 from .rows import Batch
-
-Shape = Sequence[int]
-Number = Union[int, float]
+from .sizes import Formula, Number, Shape, Unsupported
 
 _T = TypeVar("_T")
-
-
-class Unsupported(Exception):
-    """An operation cannot be exported. The message is appended to the operation's name."""
+_WITHOUT_GRADIENT = ("convert", "floor", "compare", "argmax")
+# The graph computes whole numbers in f32, which is exact up to this one.
+WHOLE_MAX = 1 << 24
+CUMULATIVE = -1.0  # In a trace, this momentum stands for None, which averages all batches.
 
 
 class BadRow(Exception):
-    """The row at `position` of a batch cannot be stored."""
+    """A batch cannot be stored because of the element at `position` among `count`."""
 
-    def __init__(self, position: int, message: str) -> None:
+    def __init__(self, position: int, count: int, message: str) -> None:
         super().__init__(message)
-        self.position = position
+        self.position, self.count = position, count
 
 
 def require_rows(good: torch.Tensor, message: str) -> None:
     """Raises BadRow for the first row with a false flag. `good` has the batch as its first axis."""
     if not good.all():
-        raise BadRow(int((~good).nonzero()[0, 0]), message)
+        raise BadRow(int((~good).flatten().nonzero()[0]), good.numel(), message)
 
 
 @dataclass(frozen=True)
@@ -48,19 +49,23 @@ class Place:
     module: str = ""
     line: str = ""
 
+    def __str__(self) -> str:
+        return f"in {self.module}" + (f" ({self.line})" if self.line else "")
+
 
 @dataclass(eq=False)
 class Node:
     """A node of the graph: an operation of op.def, or an input.
 
     The inputs' `op` is "parameters", "frozen", "constants" or "fields" (per-sample data). The op
-    "refused" stands in for an operation that could not be translated.
+    "refused" stands in for an operation that could not be translated. The ops "draw" and "watch"
+    stand for their first input, and differ from it only while the graph is compared with PyTorch.
     """
 
     op: str
     inputs: Sequence[Node]
     attrs: Sequence[Number]
-    shape: tuple[int, ...]
+    shape: tuple[Any, ...]
     place: Place
     trained: bool  # The node depends on a trained parameter.
     note: str = ""  # how the node differs from PyTorch's operation, or why it is refused
@@ -76,7 +81,10 @@ class Value:
     """A view of a node's elements in another shape. `order` lists the axes in storage order.
 
     Views and permutations only create a new Value, so those around attention cancel at no cost.
+    If the Value was broadcast, `source` is what it repeats.
     """
+
+    source: Value | None = None
 
     def __init__(self, node: Node, shape: Shape, order: Iterable[int] = ()) -> None:
         self.node = node
@@ -92,7 +100,9 @@ class Flags(Value):
 
     @classmethod
     def of(cls, x: Value) -> Flags:
-        return cls(x.node, x.shape, x.order)
+        flags = cls(x.node, x.shape, x.order)
+        flags.source = x.source
+        return flags
 
 
 @dataclass(eq=False)
@@ -106,18 +116,25 @@ class Data:
 
     compute: Callable[[Batch], Any]
     probes: tuple[Batch, Batch]
+    dims: Shape | None  # This is None if the shape depends on the rows' values.
     sources: Sequence[Data] = ()
     translate: Callable[[], Any] | None = None
+    # The graph might round otherwise than PyTorch, and so computes it only if it cannot be stored.
+    last_resort: bool = False
     # This is set if the model writes an infinity into the value, as in an attention mask.
     may_be_infinite: bool = False
     reading: dict[str, Any] | None = None
+    reads_rows: bool = True  # Otherwise it follows from the batch size alone.
+    # It depends on the batch size or on a row's position in the batch, whatever the probes show.
+    spans_batch: bool = False
+    pools_rows: bool = False  # It depends on a value of all rows together, such as their maximum.
 
     def on(self, batch: Batch) -> Any:
         if self not in batch.computed:
             try:
                 batch.computed[self] = self.compute(batch)
             except BadRow as bad:
-                raise batch.error(bad.position, str(bad)) from None
+                raise batch.error(bad.position * len(batch) // bad.count, str(bad)) from None
         return batch.computed[self]
 
     @property
@@ -125,14 +142,23 @@ class Data:
         return self.on(self.probes[0])
 
     @property
-    def shape(self) -> list[int]:
-        return list(getattr(self.example, "shape", ()))  # Tensor.item() gives a plain number.
+    def shape(self) -> list[Any]:
+        if self.dims is None:
+            raise Unsupported("with a tensor whose shape Python takes from the data")
+        return list(self.dims)
 
-    def then(self, function: Callable[[torch.Tensor], torch.Tensor]) -> Data:
-        def compute(batch: Batch) -> torch.Tensor:
-            return function(self.on(batch))
-
-        return Data(compute, self.probes, may_be_infinite=self.may_be_infinite)
+    def then(
+        self, function: Callable[[torch.Tensor], torch.Tensor], shape: Shape | None = None
+    ) -> Data:
+        """Applies a function that keeps the shape, or that gives this one."""
+        return replace(
+            self,
+            compute=lambda batch: function(self.on(batch)),
+            dims=self.dims if shape is None else shape,
+            sources=(),
+            translate=None,
+            reading=None,
+        )
 
     def converted(self, function: Callable[[torch.Tensor], torch.Tensor], **checks: Any) -> Data:
         """Applies `function` like `then`, but keeps the result readable by federated sites.
@@ -142,16 +168,31 @@ class Data:
         reading = None if self.reading is None else {**self.reading, **checks}
         return replace(self.then(function), reading=reading)
 
+    @functools.cached_property
+    def constant(self) -> torch.Tensor | None:
+        """If the value only repeats a constant along the batch, this is that constant."""
+        if self.reads_rows or self.spans_batch or self.dims is None:
+            return None
+        values = [self.on(batch) for batch in self.probes]
+        if not torch.is_tensor(values[0]):
+            return None
+        one = values[0][tuple(slice(1 if isinstance(n, Formula) else None) for n in self.dims)]
+        return one if one.numel() and all((each == one).all() for each in values) else None
+
+    @functools.cached_property
     def is_per_sample(self) -> bool:
-        """Returns whether the value splits into one part per row, so that it can be stored by row.
+        """Whether the value splits into one part per row, so that it can be stored by row.
 
         The second probe batch is the first shifted by one row, so the parts must shift likewise.
         """
-        first, second = (self.on(batch) for batch in self.probes)
-        rows = len(self.probes[0].indices)
-        if not torch.is_tensor(first) or first.shape != second.shape or first.numel() % rows:
+        if self.spans_batch or self.pools_rows or self.dims is None:
             return False
-        return agree(first.reshape(rows, -1)[1:], second.reshape(rows, -1)[:-1])
+        if not torch.is_tensor(self.example):
+            return False
+        if any(self.on(batch).numel() % len(batch) for batch in self.probes):
+            return False
+        first, second = (self.on(batch).reshape(len(batch), -1) for batch in self.probes)
+        return first.shape[1] == second.shape[1] and agree(first[1:], second[: len(first) - 1])
 
 
 def agree(a: torch.Tensor, b: torch.Tensor) -> bool:
@@ -164,22 +205,43 @@ def agree(a: torch.Tensor, b: torch.Tensor) -> bool:
 Operand = Union[Value, Data, torch.Tensor, Number]
 
 
-def then(x: Operand, function: Callable[[torch.Tensor], torch.Tensor]) -> Any:
+def then(
+    x: Operand, function: Callable[[torch.Tensor], torch.Tensor], shape: Shape | None = None
+) -> Any:
     """Applies a PyTorch function to Data or to a constant, and returns the same kind of operand."""
     if isinstance(x, Value):
         raise Unsupported("with indices or a mask that depend on the weights")
-    return x.then(function) if isinstance(x, Data) else function(torch.as_tensor(x))
+    return x.then(function, shape) if isinstance(x, Data) else function(torch.as_tensor(x))
+
+
+def constant_of(x: Operand) -> torch.Tensor | None:
+    """Returns a constant operand, with the size 1 along the batch, or None for another."""
+    return x.constant if isinstance(x, Data) else x if isinstance(x, torch.Tensor) else None
 
 
 @dataclass
 class Graph:
-    samples: int
-    nodes: list[Node] = field(default_factory=list)
-    place: Place = Place()
+    samples: Any  # This is BATCH, or the one batch size that the model was traced for.
+    allowed: range  # the batch sizes for which the graph is the model
+    compared: Batch  # the rows on which the graph will be compared with PyTorch
     # Federated sites run no PyTorch code, so their graph computes all that it can by itself.
     federated: bool = False
+    # The graph may give padded positions any values, since the loss is assumed not to read them.
+    skips_padding: bool = False
+    nodes: list[Node] = field(default_factory=list)
+    place: Place = field(default_factory=Place)
     # Maps a mean cross-entropy's node to the node of its sum and the node that counts its labels.
     means: dict[Node, tuple[Node, Node]] = field(default_factory=dict)
+    # Maps each running statistic to the step that it takes.
+    statistics: dict[Node, Value] = field(default_factory=dict)
+    # The measure, the scores and the targets of each loss that `eval` could judge.
+    predictions: list[tuple[str, Value, Data]] = field(default_factory=list)
+    checks: list[Data] = field(default_factory=list)  # Computing these raises for a bad row.
+    branches: list[tuple[Data, Place]] = field(default_factory=list)  # These must be true.
+    paddings: list[Data] = field(default_factory=list)  # These are true where padding is skipped.
+    masks: list[Node] = field(default_factory=list)  # the fields whose tokens are packed
+    # While evaluation mode is translated, these are the fields of training mode not yet reused.
+    offered: list[Node] = field(default_factory=list)
     _made: dict[Hashable, Any] = field(default_factory=dict)
 
     def once(self, key: Hashable, make: Callable[[], _T]) -> _T:
@@ -188,19 +250,34 @@ class Graph:
         result: _T = self._made[key]
         return result
 
+    def restart(self) -> None:
+        """Lets a pass list the nodes anew. Only the parameter that watches padding is kept."""
+        self._made = {key: node for key, node in self._made.items() if key == "watch"}
+        self.nodes = list(self._made.values())
+
     def has_made(self, key: Hashable) -> bool:
         return key in self._made
 
     def add(
         self, op: str, inputs: Sequence[Node], attrs: Sequence[Number], shape: Shape, **more: Any
     ) -> Node:
-        if not all(map(math.isfinite, attrs)):
+        if any(isinstance(x, float) and not math.isfinite(x) for x in map(sizes.written, attrs)):
             raise Unsupported("with an infinite number")
-        trained = op == "parameters" or any(node.trained for node in inputs)
+        if 0 in shape:
+            raise Unsupported("with an empty result")
+        reads_trained = op not in _WITHOUT_GRADIENT and any(node.trained for node in inputs)
+        trained = op == "parameters" or reads_trained
         self.nodes.append(
             Node(op, inputs, attrs, tuple(shape) or (1,), self.place, trained, **more)
         )
         return self.nodes[-1]
+
+    def limit(self, size: Any, most: int) -> None:
+        """Allows only the batch sizes for which a size that grows with them is at most `most`."""
+        count = bisect.bisect_right(self.allowed, most, key=lambda n: sizes.at(size, n))
+        if len(self.compared) not in self.allowed[:count]:
+            raise Unsupported(f"over more than {most} elements")
+        self.allowed = self.allowed[:count]
 
     def needed(self, outputs: Iterable[Node]) -> list[Node]:
         """Returns the nodes that the outputs depend on, in graph order."""
@@ -208,4 +285,4 @@ class Graph:
         for node in reversed(self.nodes):
             if node in found:
                 found.update(node.inputs)
-        return [node for node in self.nodes if node in found]
+        return [node for node in dict.fromkeys(self.nodes) if node in found]

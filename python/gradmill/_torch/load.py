@@ -27,31 +27,36 @@ def _comparable_tensors(model: torch.nn.Module) -> dict[str, torch.Tensor]:
     return {name: each for name, each in named if each.dtype in _COMPARABLE and not each.is_meta}
 
 
-def checksums(model: torch.nn.Module, frozen: Iterable[str]) -> dict[str, int]:
+def checksums(
+    model: torch.nn.Module, frozen: Iterable[str], learned: Iterable[str]
+) -> dict[str, int]:
     """Checksums the frozen parameters and saved buffers, which a result needs but does not hold."""
-    saved = model.state_dict().keys()
+    saved = model.state_dict().keys() - learned
     names = {*frozen, *(name for name, _ in model.named_buffers() if name in saved)}
     return {
         name: _checksum(each) for name, each in _comparable_tensors(model).items() if name in names
     }
 
 
-def _compare_untrained(model: torch.nn.Module, exported: dict[str, int]) -> None:
+def _compare_untrained(model: torch.nn.Module, exported: dict[str, int], strict: bool) -> None:
     tensors = _comparable_tensors(model)
     differing = [
         name for name in exported if name in tensors and _checksum(tensors[name]) != exported[name]
     ]
-    if differing:
-        logger.warning(
-            "This is not the model that was trained: %s%s had other values in the export, and a "
-            "result has no frozen parameters or buffers. Build the model from the same checkpoint "
-            "and with the same seed.",
-            differing[0],
-            f" and {len(differing) - 1} more" if len(differing) > 1 else "",
-        )
+    if not differing:
+        return
+    more = f" and {len(differing) - 1} more" if len(differing) > 1 else ""
+    message = (
+        f"This is not the model that was trained: {differing[0]}{more} had other values in the "
+        "export, and a result has no frozen parameters or buffers. Build the model from the same "
+        "checkpoint and with the same seed"
+    )
+    if strict:
+        raise error("INVALID", f"{message}, or pass strict=False.")
+    logger.warning("%s.", message)
 
 
-def load_into(folder: Path, model: torch.nn.Module) -> None:
+def load_into(folder: Path, model: torch.nn.Module, strict: bool) -> None:
     """Loads the trained weights, after checking that the model has each one in the right shape."""
     if not folder.is_dir():
         raise error("NOT_FOUND", f"{folder}: no such folder")
@@ -65,8 +70,9 @@ def load_into(folder: Path, model: torch.nn.Module) -> None:
         )
     renamed = graph.get("pytorch", {}).get("names", {})
     parameters = dict(model.named_parameters(remove_duplicate=False))
+    parameters.update(model.named_buffers(remove_duplicate=False))
     targets = {}
-    for stored, shape in graph["parameters"]:
+    for stored, shape, *_ in graph["parameters"]:
         name = renamed.get(stored, stored)
         if name not in parameters:
             raise error(
@@ -77,7 +83,8 @@ def load_into(folder: Path, model: torch.nn.Module) -> None:
         if parameters[name].is_meta:
             raise error("INVALID", f"{name} is on the meta device, which holds no values")
         targets[stored] = parameters[name]
-    _compare_untrained(model, graph.get("pytorch", {}).get("untrained", {}))
+    _compare_untrained(model, graph.get("pytorch", {}).get("untrained", {}), strict)
     with safetensors.safe_open(folder / "model.safetensors", "pt") as weights, torch.no_grad():
         for stored, parameter in targets.items():
-            parameter.copy_(weights.get_tensor(stored).view(parameter.shape))
+            values = weights.get_tensor(stored).view(parameter.shape)
+            parameter.copy_(values if parameter.is_floating_point() else values.round())

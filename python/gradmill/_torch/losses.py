@@ -2,20 +2,29 @@
 
 from __future__ import annotations
 
-from math import log, prod
+from math import prod
 from string import ascii_letters
 
-import torch
-
 from . import algebra
-from .algebra import apply, binary, real, scale, shape_of, total, unary, view
-from .graph import Data, Graph, Operand, Shape, Unsupported, Value, then
-from .layers import direction, indices
-from .rules import absolute, argument, einsum, is_positive, logarithm, power, rule, softmax
+from .algebra import apply, binary, detach, real, scale, shape_of, total, unary, view
+from .functions import absolute, argument, logarithm, norm, power, softmax
+from .graph import Data, Graph, Operand, Value
+from .indexing import indices
+from .layers import direction
+from .rules import einsum, rule
+from .sizes import Shape, Unsupported, broadcast_shapes
 
 _NONE, _MEAN, _SUM = range(3)  # These are ATen's numbers for `reduction`.
-# Probabilities are clamped to this minimum, below which the logarithm's gradient would overflow.
-_PROBABILITY_MIN = 2.0**-120
+
+
+def _judged(g: Graph, measure: str, scores: Operand, target: Operand) -> None:
+    if isinstance(scores, Value) and isinstance(target, Data) and scores.shape == target.dims:
+        g.predictions.append((measure, scores, target))
+
+
+def _error(g: Graph, x: Operand, target: Operand) -> Value:
+    _judged(g, "regression", x, target)
+    return binary(g, "sub", x, target)
 
 
 def _reduced(g: Graph, losses: Value, reduction: int) -> Value:
@@ -30,18 +39,18 @@ def _weighted(g: Graph, losses: Value, weight: Operand | None) -> Value:
 
 @rule("mse_loss")
 def _mse(g: Graph, x: Operand, target: Operand, reduction: int) -> Value:
-    return _reduced(g, power(g, binary(g, "sub", x, target), 2), reduction)
+    return _reduced(g, power(g, _error(g, x, target), 2), reduction)
 
 
 @rule("l1_loss")
 def _l1(g: Graph, x: Operand, target: Operand, reduction: int) -> Value:
-    return _reduced(g, absolute(g, binary(g, "sub", x, target)), reduction)
+    return _reduced(g, absolute(g, _error(g, x, target)), reduction)
 
 
 @rule("huber_loss")
 def _huber(g: Graph, x: Operand, target: Operand, reduction: int, delta: float) -> Value:
-    distance = absolute(g, binary(g, "sub", x, target))
-    near = algebra.minimum(g, distance, delta)
+    distance = absolute(g, _error(g, x, target))
+    near = algebra.clamp(g, distance, None, delta)
     losses = binary(g, "mul", near, binary(g, "sub", distance, scale(g, near, 0.5)))
     return _reduced(g, losses, reduction)
 
@@ -56,7 +65,7 @@ def _smooth_l1(g: Graph, x: Operand, target: Operand, reduction: int, beta: floa
 @rule("cosine_similarity")
 def _cosine(g: Graph, x1: Operand, x2: Operand, dim: int, eps: float, result: Shape) -> Value:
     """Translates cosine similarity, as a matmul if both operands broadcast (as for all pairs)."""
-    shape = list(torch.broadcast_shapes(shape_of(x1), shape_of(x2)))
+    shape = broadcast_shapes(shape_of(x1), shape_of(x2))
     axes, sides = ascii_letters[: len(shape)], []
     for x in (x1, x2):
         own = algebra.resized([1] * (len(shape) - len(shape_of(x))) + shape_of(x), dim, shape[dim])
@@ -75,15 +84,57 @@ def _cosine_embedding(
     g: Graph, x: Operand, input2: Operand, target: Operand, margin: float, reduction: int
 ) -> Value:
     cosine = _cosine(g, x, input2, -1, 1e-6, shape_of(target))
-    alike = binary(g, "mul", binary(g, "sub", 1, cosine), then(target, lambda y: y == 1))
+    alike = binary(g, "mul", binary(g, "sub", 1, cosine), binary(g, "eq", target, 1))
     excess = unary(g, "relu", binary(g, "sub", cosine, margin))
-    unlike = binary(g, "mul", excess, then(target, lambda y: y == -1))
+    unlike = binary(g, "mul", excess, binary(g, "eq", target, -1))
     return _reduced(g, binary(g, "add", alike, unlike), reduction)
 
 
-@rule("broadcast_tensors")
-def _broadcast_tensors(g: Graph, parts: list[Operand], result: list[Shape]) -> list[Value]:
-    return [algebra.broadcast(g, algebra.compact(g, x), result[0]) for x in parts]
+@rule("pairwise_distance")
+def _distance(g: Graph, x1: Operand, x2: Operand, p: float, eps: float, result: Shape) -> Value:
+    return norm(g, binary(g, "add", binary(g, "sub", x1, x2), eps), p, [-1], result)
+
+
+@rule("cdist")
+def _distances(g: Graph, x1: Operand, x2: Operand, p: float, result: Shape, **_: int) -> Value:
+    a, b = real(g, x1), real(g, x2)
+    a, b = (
+        view(g, a, [*a.shape[:-1], 1, a.shape[-1]]),
+        view(g, b, [*b.shape[:-2], 1, *b.shape[-2:]]),
+    )
+    return norm(g, binary(g, "sub", a, b), p, [-1], result)
+
+
+@rule("triplet_margin_loss")
+def _triplet(
+    g: Graph,
+    anchor: Operand,
+    positive: Operand,
+    negative: Operand,
+    margin: float,
+    p: float,
+    eps: float,
+    reduction: int,
+) -> Value:
+    near, far = (_distance(g, anchor, x, p, eps, shape_of(x)[:-1]) for x in (positive, negative))
+    excess = binary(g, "add", binary(g, "sub", near, far), margin)
+    return _reduced(g, algebra.clamp(g, excess, 0, None), reduction)
+
+
+@rule("margin_ranking_loss")
+def _ranking(
+    g: Graph, x: Operand, input2: Operand, target: Operand, margin: float, reduction: int
+) -> Value:
+    excess = binary(g, "add", binary(g, "mul", binary(g, "sub", input2, x), target), margin)
+    return _reduced(g, algebra.clamp(g, excess, 0, None), reduction)
+
+
+@rule("broadcast_tensors", exact=True)
+def _broadcast_tensors(g: Graph, parts: list[Operand], result: list[Shape]) -> list[Operand]:
+    return [
+        x if shape_of(x) == shape else algebra.broadcast(g, algebra.compact(g, x), shape)
+        for x, shape in zip(parts, result)
+    ]
 
 
 @rule("binary_cross_entropy_with_logits")
@@ -95,29 +146,34 @@ def _binary_with_logits(
     pos_weight: Operand | None,
     reduction: int,
 ) -> Value:
+    _judged(g, "binary", unary(g, "sigmoid", x), target)
     positive = binary(g, "mul", unary(g, "softplus", scale(g, x, -1)), target)
     positive = _weighted(g, positive, pos_weight)
     negative = binary(g, "mul", unary(g, "softplus", x), binary(g, "sub", 1, target))
     return _reduced(g, _weighted(g, binary(g, "add", positive, negative), weight), reduction)
 
 
-def _log_probability(g: Graph, p: Value) -> Value:
-    """Returns log(p), or -100 where p is 0, as PyTorch's binary cross-entropy does."""
-    rest = scale(g, binary(g, "sub", 1, is_positive(g, p)), -100 - log(_PROBABILITY_MIN))
-    return binary(g, "add", logarithm(g, algebra.maximum(g, p, _PROBABILITY_MIN)), rest)
-
-
 @rule("binary_cross_entropy")
 def _binary(g: Graph, x: Operand, target: Operand, weight: Operand | None, reduction: int) -> Value:
     """Translates binary cross-entropy. If x comes from a sigmoid, its logits are used instead,
     because they give the right loss even where the sigmoid has rounded to 1.
+
+    PyTorch limits the logarithms and the gradient separately. So the loss is computed without a
+    gradient, and a term whose value is 0 brings that.
     """
     if (logits := argument(x, "sigmoid")) is not None:
         return _binary_with_logits(g, logits, target, weight, None, reduction)
-    positive = binary(g, "mul", _log_probability(g, real(g, x)), target)
-    negative = _log_probability(g, binary(g, "sub", 1, x))
-    both = binary(g, "add", positive, binary(g, "mul", negative, binary(g, "sub", 1, target)))
-    return _reduced(g, _weighted(g, scale(g, both, -1), weight), reduction)
+    _judged(g, "binary", x, target)
+    p = detach(g, x)
+    q = binary(g, "sub", 1, p)
+    yes, no = (algebra.clamp(g, unary(g, "log", each), -100, None) for each in (p, q))
+    logs = binary(
+        g, "add", binary(g, "mul", yes, target), binary(g, "mul", no, binary(g, "sub", 1, target))
+    )
+    spread = algebra.clamp(g, binary(g, "mul", p, q), 1e-12, None)
+    slope = binary(g, "div", binary(g, "sub", p, detach(g, target)), spread)
+    losses = binary(g, "sub", binary(g, "mul", binary(g, "sub", x, p), slope), logs)
+    return _reduced(g, _weighted(g, losses, weight), reduction)
 
 
 @rule("kl_div")
@@ -125,78 +181,23 @@ def _kl_div(g: Graph, x: Operand, target: Operand, reduction: int, log_target: b
     logs: Operand
     if log_target:
         logs, target = target, unary(g, "exp", target)
-    elif not isinstance(target, Value):
-        logs = then(target, lambda p: p.log().masked_fill(p == 0, 0))
     elif argument(target, "softmax", 0) is not None:
         logs = logarithm(g, target)
     else:
-        logs = _log_probability(g, target)
+        logs = unary(g, "log", algebra.where(g, binary(g, "eq", target, 0), 1, target))
     return _reduced(g, binary(g, "mul", binary(g, "sub", logs, x), target), reduction)
 
 
-def _iota(g: Graph, modulus: int, shape: Shape) -> Value:
-    return Value(g.add("iota", [], [modulus], shape), shape)
-
-
-def _labels(g: Graph, target: Operand, classes: int, ignore_index: int) -> Value:
-    """Translates class labels. Constant ones, as in a contrastive loss, must be zeros or arange."""
-    if isinstance(target, Data):
-        return indices(g, target, classes, "a label", ignore_index)
-    flat = then(target, torch.flatten)
-    for modulus in (1, len(flat)):
-        if torch.equal(flat, torch.arange(len(flat)) % modulus) and not 0 <= ignore_index < modulus:
-            return _iota(g, modulus, shape_of(target))
-    raise Unsupported("with constant labels other than zeros or arange")
-
-
-def _label_weights(g: Graph, target: Operand, weight: Operand, ignore_index: int) -> Value:
-    """Returns each label's class weight, looked up by the graph.
-
-    Storing the weights with the samples would add an f32 field, which could force images to be
-    stored as f32 too.
-    """
-    classes, shape = shape_of(weight)[0], shape_of(target)
-    if not isinstance(target, Data):
-        raise Unsupported("with constant labels, and weights or label smoothing")
-    table = real(g, weight)
-    # Ignored labels are remapped to an extra class of weight 0. A federated site cannot remap them,
-    # so if the examples have none, a federated graph skips this and takes only real labels.
-    if not g.federated or ignore_index >= 0 or (target.example == ignore_index).any():
-        target = target.then(lambda labels: labels.masked_fill(labels == ignore_index, classes))
-        table = algebra.pad(g, table, 0, 0, 1, 0)
-    count = table.shape[0]
-    pair = [view(g, table, [count, 1]), indices(g, target, count, "a label")]
-    return view(g, apply(g, "embedding", pair, [], [*shape, 1]), shape)
-
-
-def _equals(g: Graph, numbers: Value, count: int) -> Value:
-    """Returns one-hot vectors for whole numbers from 1 to `count`, whose last axis has size 1."""
-    distance = binary(g, "sub", numbers, torch.arange(1.0, count + 1))
-    return unary(g, "relu", binary(g, "sub", 1, power(g, distance, 2)))
-
-
-@rule("one_hot", exact=True)
-def _one_hot(g: Graph, labels: Operand, result: Shape, **_: int) -> Value:
-    """Builds one-hot vectors in the graph, so that the dataset stores only the labels.
-
-    That saves much space when every pixel has a label.
-    """
-    if not isinstance(labels, Data):
-        raise Unsupported("of labels that depend on the weights")
-    classes = result[-1]
-    pair = [torch.arange(1.0, classes + 1).view(-1, 1), indices(g, labels, classes, "a label")]
-    return _equals(g, apply(g, "embedding", pair, [], [*result[:-1], 1]), classes)
+def _label_weights(g: Graph, labels: Value, weight: Operand) -> Value:
+    """Looks up each label's class weight, or 0 for a label that is ignored."""
+    classes = shape_of(weight)[0]
+    table = view(g, algebra.pad(g, real(g, weight), 0, 0, 1, 0), [classes + 1, 1])
+    ids = algebra.clamp(g, unary(g, "convert", labels, [0]), None, classes)
+    return view(g, algebra.rows_at(g, table, algebra.whole(g, ids)), labels.shape)
 
 
 def _token_losses(g: Graph, x: Value, labels: Value) -> Value:
     return view(g, apply(g, "token_losses", [x, labels], [], [prod(labels.shape)]), labels.shape)
-
-
-def _uniform_losses(g: Graph, x: Value) -> Value:
-    """Returns the cross-entropy against uniform labels: that of class 0, plus a linear term."""
-    first = _token_losses(g, x, _iota(g, 1, x.shape[:-1]))
-    linear = binary(g, "sub", algebra.narrow(g, x, -1, 0, 1), algebra.mean(g, x, [-1]))
-    return binary(g, "add", first, view(g, linear, first.shape))
 
 
 def _classes_last(g: Graph, x: Operand) -> Value:
@@ -249,19 +250,16 @@ def _cross_entropy(
             kept = scale(g, shares, 1 - label_smoothing)
             shares = binary(g, "add", kept, label_smoothing / classes)
         return _reduced(g, _expected_losses(g, x, _weighted(g, shares, weight)), reduction)
-    labels = _labels(g, target, classes, ignore_index)
+    labels = indices(g, target, classes, "a label", ignore_index)
     if weight is None and not label_smoothing and reduction != _NONE:
         summed = apply(g, "cross_entropy", [x, labels], [], [])
         return _by_labels(g, summed, summed, None, reduction)
     counted = _token_losses(g, x, labels)
-    weights = None if weight is None else _label_weights(g, target, weight, ignore_index)
+    weights = None if weight is None else _label_weights(g, labels, weight)
     losses = _weighted(g, counted, weights)
     if label_smoothing:
-        shares = _label_weights(g, target, torch.full([classes], label_smoothing), ignore_index)
-        if weight is None:
-            uniform = _uniform_losses(g, x)
-        else:
-            uniform = _expected_losses(g, x, scale(g, weight, 1 / classes))
+        shares = _label_weights(g, labels, algebra.fill(g, label_smoothing, [classes]))
+        uniform = _expected_losses(g, x, scale(g, 1 if weight is None else weight, 1 / classes))
         spread = binary(g, "mul", uniform, shares)
         losses = binary(g, "add", scale(g, losses, 1 - label_smoothing), spread)
     return _by_labels(g, losses, counted, weights, reduction)
@@ -275,9 +273,10 @@ def _nll(
     classes, logits = logs.shape[-1], argument(x, "softmax", 1)
     if logits is not None and logs.plain and logs.node.shape[-1] == classes:
         return _cross_entropy(g, logits, target, weight, reduction, ignore_index, 0)
-    counted = _token_losses(g, logs, _labels(g, target, classes, ignore_index))
-    numbers = _label_weights(g, target, torch.arange(1.0, classes + 1), ignore_index)
-    chosen = binary(g, "mul", logs, _equals(g, view(g, numbers, [*numbers.shape, 1]), classes))
-    losses = view(g, scale(g, total(g, chosen, [-1]), -1), numbers.shape)
-    weights = None if weight is None else _label_weights(g, target, weight, ignore_index)
+    labels = indices(g, target, classes, "a label", ignore_index)
+    counted = _token_losses(g, logs, labels)
+    numbers = view(g, unary(g, "convert", labels, [0]), [*labels.shape, 1])
+    chosen = binary(g, "keep", logs, binary(g, "eq", numbers, algebra.iota(g, classes)))
+    losses = view(g, scale(g, total(g, chosen, [-1]), -1), labels.shape)
+    weights = None if weight is None else _label_weights(g, labels, weight)
     return _by_labels(g, _weighted(g, losses, weights), counted, weights, reduction)

@@ -25,6 +25,11 @@ class Column:
     key: str | int
     keyword: str | None
     example: torch.Tensor
+    padding: int | None = None  # If this is set, shorter cells are filled with it.
+
+
+class Ragged(Exception):
+    """A column has rows of different lengths, and `Rows.pad` has not been called."""
 
 
 @dataclass
@@ -35,6 +40,9 @@ class Batch:
     indices: Sequence[int]
     columns: list[torch.Tensor]
     computed: dict[object, Any] = field(default_factory=dict)
+
+    def __len__(self) -> int:
+        return len(self.indices)
 
     def select(self, positions: Sequence[int]) -> Batch:
         indices = [self.indices[at] for at in positions]
@@ -123,19 +131,54 @@ class Rows:
             raise error("INVALID", f"{where} has a {kind} that is not an array of numbers")
         return tensor
 
+    def _padded(
+        self, cell: torch.Tensor, column: Column, entries: Mapping[Any, Any]
+    ) -> torch.Tensor:
+        """Fills up a cell whose padding the model can tell, and returns another as it is."""
+        masks = (_tensor(value) for key, value in entries.items() if "mask" in str(key))
+        is_class = "label" in str(column.key) and column.example.dtype == torch.int64
+        if not is_class and all(x is None or x.shape != cell.shape for x in masks):
+            return cell
+        if column.padding is None:
+            raise Ragged
+        missing = max(len(column.example) - len(cell), 0)
+        return torch.nn.functional.pad(cell, [0, missing], value=column.padding)
+
+    def pad(self, others: Sequence[Rows], token: int) -> str:
+        """Gives each vector the length of its longest row, here or in `others`, and names one."""
+        longest = 0, ""
+        vectors = [column for column in self.columns if column.example.dim() == 1]
+        for rows in (self, *others):
+            for index in range(rows.count):
+                entries = _row_as_mapping(rows._dataset[index])
+                for column in vectors:
+                    cell = rows._cell(index, entries, column.key)
+                    if cell.dim() == 1 and len(cell) > len(column.example):
+                        column.example = (
+                            column.example if len(column.example) else cell
+                        ).new_zeros(len(cell))
+                    longest = max(longest, (cell.numel(), f"{rows.what}, row {index}"))
+        for column in vectors:
+            name = str(column.key)
+            is_class = "label" in name and column.example.dtype == torch.int64
+            column.padding = -100 if is_class else token if name.endswith("input_ids") else 0
+        return f"{longest[1]}: all rows are padded to its {longest[0]} elements"
+
     def _row(self, index: int) -> list[torch.Tensor]:
         entries = _row_as_mapping(self._dataset[index])
         cells = []
         for column in self.columns:
             cell, example = self._cell(index, entries, column.key), column.example
+            if cell.dim() == example.dim() == 1 and len(cell) != len(example):
+                cell = self._padded(cell if len(cell) else cell.to(example.dtype), column, entries)
             cells.append(cell.float() if example.is_floating_point() else cell)
             if cell.shape != example.shape or cells[-1].dtype != example.dtype:
                 raise error(
                     "INVALID",
                     f"{self.what}, row {index}: the column {column.key!r} is {cell.dtype} "
                     f"{list(cell.shape)}, but {example.dtype} {list(example.shape)} in the first "
-                    "row of data. All rows need one type and shape, so resize images, and pad "
-                    'texts with padding="max_length"',
+                    "row of data. All rows need one type and shape, so resize images. Only labels, "
+                    "and the columns of a dict that have a mask of their length, may be shorter",
                 )
         return cells
 

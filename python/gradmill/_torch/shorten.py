@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from .graph import Graph, Node
+from .sizes import varies
 
 # These operations work token by token. The number says how many of their first operands have a row
 # for each token.
@@ -43,6 +44,8 @@ def _slice_hoist(
     if not _works_by_rows(whole) or users[flat] != {cut} or users[whole] != {flat}:
         return
     samples, length, width = whole.shape
+    if varies([length, width, *cut.attrs]):
+        return
     (start, before), (size, after) = (divmod(int(each), width) for each in cut.attrs)
     if flat.shape != (samples, length * width) or before or after or 2 * size > length:
         return
@@ -65,9 +68,9 @@ def _slice_hoist(
     g.nodes[at:] = g.nodes[first_new:] + g.nodes[at:first_new]
 
 
-def shorten(g: Graph, loss: Node) -> None:
-    nodes = g.needed([loss])
-    users: dict[Node, set[Node]] = {node: set() for node in nodes}
+def shorten(g: Graph, outputs: Sequence[Node]) -> None:
+    nodes = g.needed(outputs)
+    users: dict[Node, set[Node]] = {node: {node} if node in outputs else set() for node in nodes}
     for node in nodes:
         for source in node.inputs:
             users[source].add(node)

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
 import operator
-import os
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from functools import partial
 from typing import Any
 
 import torch
@@ -16,46 +14,33 @@ from torch.fx.node import map_aggregate, map_arg
 from torch.multiprocessing.reductions import StorageWeakRef
 
 from .._errors import error
-from . import algebra, attention, layers, losses  # noqa: F401 - they enter their rules
-from .graph import Data, Flags, Graph, Node, Place, Unsupported, Value
+from . import algebra, attention, images, losses, sizes  # noqa: F401 - they enter their rules
+from .effects import BRANCH, OWN_FOLDERS
+from .graph import WHOLE_MAX, Data, Flags, Graph, Node, Place, Value
 from .rows import Batch
-from .rules import EXACT, RULES, detach
-from .shorten import shorten
-from .step import Step
+from .rules import EXACT, JUMPING, RULES, WHOLE
+from .sizes import Formula, Unsupported
+from .step import Step, branch_error, operation_name
 
 # Rules may ignore these arguments, which change no value. Each result's dtype is checked instead.
-_IGNORED = ("dtype", "layout", "device", "memory_format", "cudnn_enable", "cudnn_enabled")
+_IGNORED = "dtype layout device memory_format pin_memory cudnn_enable cudnn_enabled sparse_grad"
 _VIEWS = "alias clone contiguous view view_as _unsafe_view reshape flatten squeeze unsqueeze"
-_OWN_FOLDERS = tuple(os.path.dirname(path) + os.sep for path in (torch.__file__, __file__))
-
-
-@dataclass
-class Translation:
-    """A translated graph. `loss` is a batch's sum, to be divided by `count` or the batch size."""
-
-    graph: Graph
-    nodes: list[Node]
-    loss: Node
-    count: Node | None
-    classifier: Node | None  # the cross-entropy whose logits and labels give the accuracy
-
-
-def _operation_name(target: Any) -> str:
-    """Returns an operation's name without its overload or in-place suffix, as rules are keyed."""
-    name = str(getattr(getattr(target, "overloadpacket", target), "__name__", target))
-    return name if name.endswith("__") else name.removesuffix("_")
+# These operations may look rows up by their places in the batch. The probes show whether each row
+# then gets its own.
+_LOOKUPS = ("index", "gather", "index_select")
+_INTEGERS = {torch.int64, torch.int32}
 
 
 def _source_location(node: torch.fx.Node) -> Place:
     modules = [path for path, _ in (node.meta.get("nn_module_stack") or {}).values()]
     frames = re.findall(r'File "(.*)", line (\d+)', node.meta.get("stack_trace") or "")
-    lines = [f"{file}:{line}" for file, line in frames if not file.startswith(_OWN_FOLDERS)]
+    lines = [f"{file}:{line}" for file, line in frames if not file.startswith(OWN_FOLDERS)]
     return Place(
-        _operation_name(node.target), "".join(modules[-1:]) or "the loss", "".join(lines[-1:])
+        operation_name(node.target), "".join(modules[-1:]) or "the loss", "".join(lines[-1:])
     )
 
 
-def _leaves(structure: Any, kind: type) -> list[Any]:
+def _leaves(structure: Any, kind: Any) -> list[Any]:
     found: list[Any] = []
     map_aggregate(structure, found.append)
     return [leaf for leaf in found if isinstance(leaf, kind)]
@@ -64,9 +49,16 @@ def _leaves(structure: Any, kind: type) -> list[Any]:
 def _result_shape(result: Any) -> Any:
     if isinstance(result, (list, tuple)):
         return [_result_shape(each) for each in result]
-    if not torch.is_tensor(result) or not all(isinstance(size, int) for size in result.shape):
+    if not torch.is_tensor(result):
         raise Unsupported("with a result whose shape or value Python takes from the data")
-    return list(result.shape)
+    return [sizes.traced(size) for size in result.shape]
+
+
+def _data_shape(result: Any) -> list[Any] | None:
+    try:
+        return _result_shape(result) if torch.is_tensor(result) else []
+    except Unsupported:
+        return None
 
 
 def _is_default(argument: Any, value: Any) -> bool:
@@ -79,25 +71,38 @@ def _is_default(argument: Any, value: Any) -> bool:
 def _apply_rule(
     g: Graph, node: torch.fx.Node, args: Sequence[Any], kwargs: Mapping[str, Any]
 ) -> Any:
-    function = RULES.get(_operation_name(node.target))
-    if function is None:
+    function = RULES.get(operation_name(node.target))
+    if function is None or not hasattr(node.target, "_schema"):
         raise Unsupported("")
-    result = node.meta.get("val")
+    result, schema = node.meta.get("val"), node.target._schema
+    named = {argument.name: value for argument, value in zip(schema.arguments[1:], args[1:])}
     offered = {
         "result": _result_shape(result),
-        "call": lambda first: node.target(first, *args[1:], **kwargs),
+        "result_type": getattr(result, "dtype", None),
+        "call": lambda first, **changed: node.target(first, **{**named, **kwargs, **changed}),
     }
     parameters = inspect.signature(function).parameters
     takes_all = any(p.kind == p.VAR_KEYWORD for p in parameters.values())
     chosen = {name: value for name, value in offered.items() if name in parameters}
-    for at, argument in enumerate(node.target._schema.arguments[1:], 1):
+    for at, argument in enumerate(schema.arguments[1:], 1):
         value = args[at] if at < len(args) else kwargs.get(argument.name, argument.default_value)
         if takes_all or argument.name in parameters:
             chosen[argument.name] = value
-        elif argument.name not in _IGNORED and not _is_default(argument, value):
+        elif argument.name not in _IGNORED.split() and not _is_default(argument, value):
             shown = "" if isinstance(value, (Value, Data, torch.Tensor)) else f"={value!r}"
             raise Unsupported(f"with {argument.name}{shown}")
-    return function(g, args[0], **chosen)
+    others = _non_f32_result_types(node) - _result_types(operation_name(node.target))
+    if others:
+        raise Unsupported(f"with a result of {others.pop()}")
+    y = function(g, args[0], **chosen)
+    return Flags.of(y) if offered["result_type"] == torch.bool and isinstance(y, Value) else y
+
+
+def _result_types(name: str) -> set[torch.dtype]:
+    """Returns the types other than f32 in which an operation's rule is right."""
+    if name in EXACT or name == "bernoulli":
+        return {torch.bool, *_INTEGERS} | ({torch.uint8} if name not in ("mul", "to") else set())
+    return {torch.int64} if "max_pool" in name else _INTEGERS if name in WHOLE else set()
 
 
 def _non_f32_result_types(node: torch.fx.Node) -> set[torch.dtype]:
@@ -118,7 +123,7 @@ def _is_random(node: torch.fx.Node) -> bool:
 
 def _mutates_in_place(node: torch.fx.Node) -> bool:
     schema = getattr(node.target, "_schema", None)
-    return schema is not None and schema.is_mutable and _operation_name(node.target) != "detach"
+    return schema is not None and schema.is_mutable and operation_name(node.target) != "detach"
 
 
 def _storage(node: torch.fx.Node) -> StorageWeakRef | None:
@@ -134,13 +139,22 @@ def _owns_memory(node: torch.fx.Node) -> bool:
     tensor = node.meta.get("val")
     if node.op == "placeholder" or not torch.is_tensor(tensor):
         return False
-    return bool(tensor.numel() * tensor.element_size() == tensor.untyped_storage().nbytes())
+    filled = tensor.numel() * tensor.element_size(), tensor.untyped_storage().nbytes()
+    return _data_shape(tensor) is not None and sizes.traced(filled[0]) == sizes.traced(filled[1])
 
 
-def _part(whole: torch.Tensor, node: torch.fx.Node) -> torch.Tensor:
-    """Returns the view of `whole` with the shape, strides and offset of the traced `node`."""
-    view = node.meta["val"]
-    return whole.as_strided(view.shape, view.stride(), view.storage_offset())
+def _layout(node: torch.fx.Node, batch: Batch) -> list[Any]:
+    """Returns the shape, the strides and the offset of a traced tensor, for this batch."""
+    x = node.meta["val"]
+    traced = map_aggregate([list(x.shape), list(x.stride()), x.storage_offset()], sizes.traced)
+    return list(sizes.at(traced, len(batch)))
+
+
+def _part(whole: Data, node: torch.fx.Node) -> Data:
+    """Returns the view of `whole` that the traced `node` is."""
+    part = whole.then(lambda x: x, _data_shape(node.meta["val"]))
+    part.compute = lambda batch: whole.on(batch).as_strided(*_layout(node, batch))
+    return part
 
 
 def _has_infinity(x: Any) -> bool:
@@ -149,49 +163,51 @@ def _has_infinity(x: Any) -> bool:
     return (isinstance(x, float) or torch.is_tensor(x)) and bool(torch.as_tensor(x).isinf().any())
 
 
-def _shapes_only(node: torch.fx.Node, args: list[Any]) -> list[Any]:
-    """Replaces an argument by a constant if only its shape and dtype are read, as in zeros_like."""
-    name = _operation_name(node.target)
-    at = int(name.endswith("_as"))
-    is_like = name.startswith("new_") or name.endswith(("_like", "_as"))
-    if is_like and isinstance(args[at], (Value, Data)):
-        like = node.args[at].meta["val"]
-        args[at] = torch.zeros((), dtype=like.dtype).expand(args[at].shape)
-    return args
+def _spans_batch(name: str, operands: Sequence[Any], sources: Sequence[Data]) -> bool:
+    """Returns whether a result depends on the batch size as a number, or on a row's place."""
+    counts = name not in ("slice", "narrow", "select") and sizes.varies(operands)
+    carried = sources[:1] if name in _LOOKUPS and isinstance(operands[0], Data) else sources
+    return counts or any(source.spans_batch for source in carried)
 
 
 class _Walk:
-    def __init__(self, probes: tuple[Batch, Batch]) -> None:
-        self.graph = Graph(len(probes[0].indices))
-        self.probes = probes
+    def __init__(self, graph: Graph, probes: tuple[Batch, Batch]) -> None:
+        self.graph, self.probes = graph, probes
         self.side_effects: list[Node] = []
         self._state: set[StorageWeakRef | None] = set()
+        self._counters: set[StorageWeakRef | None] = set()
 
     def inputs(self, program: Any, step: Step) -> list[Any]:
         tensors = {**program.state_dict, **program.constants}
-        placeholders = [node for node in program.graph.nodes if node.op == "placeholder"]
         columns = iter(range(len(self.probes[0].columns)))
         values: list[Any] = []
-        for node, spec in zip(placeholders, program.graph_signature.input_specs):
+        specs = program.graph_signature.input_specs
+        for node, spec in zip(program.graph.find_nodes(op="placeholder"), specs):
             if spec.kind.name == "USER_INPUT":
                 values.append(self._column(next(columns)))
                 continue
             self._state.add(_storage(node))
-            if spec.kind.name == "PARAMETER":
-                values.append(self._parameter(step, spec.target))
-            else:
+            name = step.name_of(spec.target) if spec.kind.name in ("PARAMETER", "BUFFER") else None
+            if name is None:
                 values.append(tensors[spec.target].detach().clone())
+                continue
+            values.append(self._parameter(step, name))
+            if name.endswith("num_batches_tracked"):
+                self._counters.add(_storage(node))
         return values
 
     def _column(self, at: int) -> Data:
-        return Data(lambda batch: batch.columns[at], self.probes, reading={})
+        shape = [self.graph.samples, *self.probes[0].columns[at].shape[1:]]
+        return Data(lambda batch: batch.columns[at], self.probes, shape, reading={})
 
-    def _parameter(self, step: Step, path: str) -> Value:
-        name = step.name_of(path)
-        tensor, g = step.weights[name], self.graph
-        source = "parameters" if name in step.trained else "frozen"
-        node = g.once(name, lambda: g.add(source, [], [], tensor.shape, name=name))
-        return Value(node, tensor.shape)
+    def _parameter(self, step: Step, name: str) -> Value:
+        g, is_statistic = self.graph, name in step.statistics
+        shape = (step.statistics if is_statistic else step.weights)[name].shape
+        source = "parameters" if is_statistic or name in step.trained else "frozen"
+        node = g.once(name, lambda: g.add(source, [], [], shape, name=name))
+        if is_statistic and node not in g.statistics:
+            g.statistics[node] = algebra.fill(g, 0, shape)
+        return Value(node, shape)
 
     def run(self, module: torch.fx.GraphModule, inputs: Sequence[Any]) -> list[Any]:
         values: dict[torch.fx.Node, Any] = {}
@@ -207,11 +223,27 @@ class _Walk:
                 values[node] = operator.attrgetter(node.target)(module)
             else:
                 self.graph.place = _source_location(node)
-                values[node] = self._call(node, _shapes_only(node, list(args)), kwargs)
+                values[node] = self._call(node, self._shapes_only(node, list(args)), kwargs)
                 if _mutates_in_place(node):
                     self._write(node, aliases.get(_storage(node), []), values)
             aliases.setdefault(_storage(node), []).append(node)
         raise AssertionError("the graph has no output")
+
+    def _shapes_only(self, node: torch.fx.Node, args: list[Any]) -> list[Any]:
+        """Replaces an argument by zeros if only its shape and dtype are read, as in zeros_like."""
+        name = operation_name(node.target)
+        at = int(name.endswith("_as"))
+        is_like = name.startswith("new_") or name.endswith(("_like", "_as"))
+        if is_like and isinstance(args[at], (Value, Data)):
+            like = node.args[at].meta["val"]
+            zero = torch.zeros((), dtype=like.dtype)
+            shape = [] if name.startswith("new_") or name == "type_as" else _data_shape(like)
+            if shape is not None and not sizes.varies(shape):
+                args[at] = zero.expand(shape)
+            elif shape is not None:
+                zeros = lambda batch: zero.expand(sizes.at(shape, len(batch)))
+                args[at] = Data(zeros, self.probes, shape, reads_rows=False)
+        return args
 
     def _write(
         self, node: torch.fx.Node, aliases: list[torch.fx.Node], values: dict[torch.fx.Node, Any]
@@ -221,13 +253,15 @@ class _Walk:
         A rule returns a new value, which is correct only if the old memory is never read again.
         """
         is_read = any(user > node for alias in aliases for user in alias.users)
+        if _storage(node) in self._counters:
+            return
         if _storage(node) in self._state:
             reason = "that changes a parameter or a buffer"
         elif not is_read or not isinstance(values[node], (Value, Data)):
             return
         elif isinstance(values[node], Data) and _owns_memory(aliases[0]):
             whole = self._written(aliases[0], values[aliases[0]], node, values[node])
-            values.update({each: whole.then(partial(_part, node=each)) for each in aliases})
+            values.update({each: _part(whole, each) for each in aliases if each is not node})
             return
         else:
             reason = "that changes a part or a view of a tensor in place"
@@ -238,50 +272,74 @@ class _Walk:
 
         PyTorch redoes this in-place write for each batch, as when a model shifts its labels.
         """
-        like = owner.meta["val"]
 
         def compute(batch: Batch) -> torch.Tensor:
-            whole = torch.empty_strided(like.shape, like.stride(), dtype=like.dtype)
+            whole = torch.empty_strided(*_layout(owner, batch)[:2], dtype=owner.meta["val"].dtype)
             whole.copy_(old.on(batch) if isinstance(old, Data) else old)
-            _part(whole, node).copy_(new.on(batch))
+            whole.as_strided(*_layout(node, batch)).copy_(new.on(batch))
             return whole
 
-        return Data(compute, self.probes, may_be_infinite=_has_infinity(old) or _has_infinity(new))
+        return self._derived(compute, owner, [old, new], "copy")
+
+    def _derived(self, compute: Any, node: torch.fx.Node, operands: Any, name: str) -> Data:
+        sources = _leaves(operands, Data)
+        data = Data(compute, self.probes, _data_shape(node.meta.get("val")), sources)
+        data.may_be_infinite = any(map(_has_infinity, _leaves(operands, object)))
+        data.reads_rows = any(source.reads_rows for source in sources)
+        data.spans_batch = _spans_batch(name, operands, sources)
+        is_pooled = data.reads_rows and data.dims is not None and not sizes.varies(data.dims)
+        data.pools_rows = is_pooled and sizes.varies([self.graph.samples])
+        data.pools_rows |= any(source.pools_rows for source in sources)
+        if not data.reads_rows and data.constant is None:
+            data.spans_batch = True
+        return data
+
+    def _branch(self, flag: Any, message: str) -> None:
+        place = Place("", *message.splitlines()[1:])
+        if isinstance(flag, Value):
+            raise branch_error(place, "a value that changes in training,")
+        if isinstance(flag, Data):
+            if flag.spans_batch:
+                raise branch_error(place, "a value that depends on the batch size,")
+            self.graph.branches.append((flag, place))
 
     def _call(self, node: torch.fx.Node, args: list[Any], kwargs: Mapping[str, Any]) -> Any:
-        name = _operation_name(node.target)
+        name, result, g = operation_name(node.target), node.meta.get("val"), self.graph
+        if name == "_assert_async" and args[-1].startswith(BRANCH):
+            self._branch(*args)
         if name.startswith(("_assert", "sym_constrain")):
             return None
+        if isinstance(result, (int, float, torch.SymInt, torch.SymFloat)):
+            try:
+                return sizes.traced(result)
+            except Unsupported:
+                pass  # The number comes from the data, or is refused below.
         if name in ("wrap_with_set_grad_enabled", "wrap_with_autocast"):
             at = next(i for i, each in enumerate(args) if isinstance(each, torch.fx.GraphModule))
             results = self.run(args[at], args[at + 1 :])
             if name == "wrap_with_autocast" or args[0]:
                 return results
-            return [detach(self.graph, x) if isinstance(x, Value) else x for x in results]
+            return [algebra.detach(g, x) if isinstance(x, Value) else x for x in results]
         if node.target is operator.getitem and not isinstance(args[0], Data):
             return args[0][args[1]]
+        if name == "add" and _mutates_in_place(node) and _storage(node) in self._counters:
+            counter = args[0].node
+            g.statistics[counter] = algebra.binary(g, "add", g.statistics[counter], args[1])
+            return args[0]
         if _leaves((args, kwargs), Value) or _is_random(node):
             return self._translated(node, args, kwargs)
-        if _leaves((args, kwargs), Data):
+        if _leaves((args, kwargs), (Data, Formula)):
             return self._data(node, args, kwargs)
         return node.target(*args, **kwargs)
 
     def _translated(self, node: torch.fx.Node, args: list[Any], kwargs: Mapping[str, Any]) -> Any:
+        inputs = [value.node for value in _leaves((args, kwargs), Value)]
         try:
-            result = _apply_rule(self.graph, node, args, kwargs)
-            if not isinstance(result, Flags) and (others := _non_f32_result_types(node)):
-                raise Unsupported(f"with a result of {others.pop()}")
-            return result
+            return _apply_rule(self.graph, node, args, kwargs)
         except Unsupported as reason:
             # Continue with a placeholder, so that one error can list all unsupported operations.
-            inputs = [value.node for value in _leaves((args, kwargs), Value)]
             refused = self.graph.add("refused", inputs, [], [1], note=str(reason))
-
-            def stand_in(result: Any) -> Value:
-                sizes = getattr(result, "shape", ())
-                return Value(refused, [size if isinstance(size, int) else 1 for size in sizes])
-
-            return map_aggregate(node.meta.get("val"), stand_in)
+            return map_aggregate(node.meta.get("val"), functools.partial(_stand_in, refused))
 
     def _data(self, node: torch.fx.Node, args: list[Any], kwargs: Mapping[str, Any]) -> Data:
         # Clone the constants, since a later operation may modify one before `compute` runs.
@@ -291,26 +349,35 @@ class _Walk:
 
         def compute(batch: Batch) -> Any:
             given, named = map_aggregate(
-                (args, kwargs), lambda x: x.on(batch) if isinstance(x, Data) else x
+                (args, kwargs),
+                lambda x: x.on(batch) if isinstance(x, Data) else sizes.at(x, len(batch)),
             )
             return node.target(
                 given[0].clone() if _mutates_in_place(node) else given[0], *given[1:], **named
             )
 
-        data, name = (
-            Data(compute, self.probes, _leaves((args, kwargs), Data)),
-            _operation_name(node.target),
-        )
-        data.may_be_infinite = any(map(_has_infinity, _leaves((args, kwargs), object)))
-        has_rule = name in RULES and torch.is_tensor(node.meta.get("val"))
-        # Multiplying also combines bool and int64 masks exactly, but uint8 would wrap around.
-        exact_types = {torch.bool, torch.int64} if name == "mul" else set()
-        if has_rule and (name in EXACT or _non_f32_result_types(node) <= exact_types):
-            data.translate = lambda: _apply_rule(self.graph, node, args, kwargs)
-        if has_rule and args and isinstance(args[0], Data) and args[0].reading is not None:
+        def translate() -> Any:
+            if not data.example.is_floating_point() and data.example.long().abs().max() > WHOLE_MAX:
+                raise Unsupported("with integers above 2^24")
+            return _apply_rule(self.graph, node, args, kwargs)
+
+        name = operation_name(node.target)
+        data = self._derived(compute, node, [*args, *kwargs.values()], name)
+        if name not in RULES or not torch.is_tensor(node.meta.get("val")):
+            return data
+        is_mask = name in ("eq", "ne") and sizes.is_number(args[1]) and args[1] == 0
+        is_inexact = name not in EXACT and bool(_non_f32_result_types(node))
+        data.translate = translate
+        data.last_resort = (name in JUMPING and not is_mask) or is_inexact or name in _LOOKUPS
+        if isinstance(args[0], Data) and args[0].reading is not None:
             kept = _keeps_elements(name, args[0].example.dtype, node.meta["val"].dtype)
             data.reading = args[0].reading if kept else None
         return data
+
+
+def _stand_in(refused: Node, result: Any) -> Value:
+    value = Value(refused, _data_shape(result) or [1] * getattr(result, "ndim", 0))
+    return Flags.of(value) if getattr(result, "dtype", None) == torch.bool else value
 
 
 def _raise_if_unsupported(refused: Sequence[Node]) -> None:
@@ -328,42 +395,17 @@ def _raise_if_unsupported(refused: Sequence[Node]) -> None:
         )
 
 
-def _classifier_loss_find(nodes: Sequence[Node], logits: Any) -> Node | None:
-    """Finds the only cross-entropy with labels from the data, or else the one over `logits`."""
-    found = [node for node in nodes if node.op in ("cross_entropy", "token_losses")]
-    found = [node for node in found if node.inputs[1].origin.op == "fields"]
-    if len(found) > 1 and isinstance(logits, Value):
-        found = [node for node in found if node.inputs[0].origin is logits.node]
-    return found[0] if len(found) == 1 else None
-
-
-class Trace:
-    """The program that torch.export records for a training step.
-
-    It is traced on all rows but the last, so that a second probe batch can be shifted by one row.
-    """
-
-    def __init__(self, step: Step, rows: Batch) -> None:
-        samples = len(rows.indices) - 1
-        self.probes = rows.select(range(samples)), rows.select(range(1, samples + 1))
-        self.program = step.traced(self.probes[0])
-
-
-def translate(step: Step, trace: Trace) -> Translation:
-    walk = _Walk(trace.probes)
-    g, program = walk.graph, trace.program
-    g.federated = step.federated
+def translate(
+    g: Graph, step: Step, program: Any, probes: tuple[Batch, Batch]
+) -> tuple[Value, Sequence[Any]]:
+    """Adds a traced program to the graph, and returns its loss and the logits, if it has some."""
+    walk = _Walk(g, probes)
     mean, *logits = walk.run(program.graph_module, walk.inputs(program, step))
-    _raise_if_unsupported(
-        [n for n in g.needed([mean.node, *walk.side_effects]) if n.op == "refused"]
-    )
+    ends = [x.node for x in (mean, *g.statistics.values()) if isinstance(x, Value)]
+    _raise_if_unsupported([n for n in g.needed(ends + walk.side_effects) if n.op == "refused"])
     if step.changed_buffers:  # An assignment to a buffer leaves no operation in the trace.
         name = min(step.changed_buffers)
         raise error("UNSUPPORTED", f"the model changes its buffer {name}, which a graph cannot do")
-    by_samples = algebra.stored(g, algebra.scale(g, mean, g.samples)), None
-    loss, count = g.means.get(mean.node, by_samples)
-    shorten(g, loss)
-    nodes = g.needed([loss, count or loss])
-    return Translation(
-        g, nodes, loss, count, _classifier_loss_find(nodes, logits[0] if logits else None)
-    )
+    if not isinstance(mean, Value):
+        raise error("UNSUPPORTED", "the traced loss depends on no parameter of the model")
+    return mean, logits

@@ -1,11 +1,15 @@
 """Compares training of the checkpoints that docs/reference/pytorch.md lists with PyTorch's."""
 
+import gradmill
 import peft
 import pytest
+import sentence_transformers
 import timm
 import torch
 import torch.nn.functional as F
 import transformers
+from conftest import graph_of_job, has_one_hash, job_change
+from sentence_transformers.sentence_transformer.losses import MultipleNegativesRankingLoss
 
 MINILM = "sentence-transformers/all-MiniLM-L6-v2"
 TEXTS = ["Where is my card?", "I was charged twice for one payment, and want my money back.", "Hi"]
@@ -114,3 +118,30 @@ def test_images_of_transformers(name, side, changes, trains_like_pytorch):
 def test_images_of_timm(name, trains_like_pytorch):
     model = timm.create_model(name, pretrained=True, num_classes=5)
     trains_like_pytorch(model, images(64), image_loss, **ONE_STEP, **RELUS)
+
+
+@pytest.mark.usefixtures("broker")
+def test_t5_has_one_hash():
+    name = "google-t5/t5-small"
+    tokenizer = transformers.AutoTokenizer.from_pretrained(name)
+    rows = [tokenizer(f"summarize: {text}", text_target=text[:20]) for text in TEXTS * 2]
+    model = transformers.AutoModelForSeq2SeqLM.from_pretrained(name)
+    has_one_hash(job_change(gradmill.export(model, rows, out="job"), steps=2, shards=2))
+    assert len(graph_of_job()["masks"]) == 2
+
+
+@pytest.mark.usefixtures("broker")
+def test_mpnet_with_the_ranking_loss_has_one_hash():
+    model = sentence_transformers.SentenceTransformer("sentence-transformers/all-mpnet-base-v2")
+    ranking = MultipleNegativesRankingLoss(model)
+
+    def loss(_model, **row):
+        names = "input_ids", "attention_mask"
+        return ranking([{name: row[f"{side}_{name}"] for name in names} for side in "ab"], None)
+
+    def columns(side, text):
+        return {f"{side}_{name}": cell for name, cell in model.tokenizer(text).items()}
+
+    rows = [columns("a", text) | columns("b", f"Help: {text[:12]}") for text in TEXTS]
+    has_one_hash(job_change(gradmill.export(model, rows, loss=loss, out="job"), steps=2))
+    assert graph_of_job()["masks"]

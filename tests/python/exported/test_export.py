@@ -1,6 +1,7 @@
 """Tests the messages, refusals and output files of `export` and `load_into`."""
 
 import copy
+import itertools
 import json
 import pathlib
 import random
@@ -15,7 +16,7 @@ import pytest
 import torch
 import torch.nn.functional as F
 import transformers
-from gradmill._torch import algebra, rules
+from gradmill._torch import algebra, effects, rules
 from torch import nn
 
 
@@ -64,12 +65,12 @@ def notes():
 class Odd(nn.Module):
     def __init__(self):
         super().__init__()
-        self.convs = nn.Sequential(*(nn.Conv2d(4, 4, 1, groups=2) for _ in range(3)))
+        self.convs = nn.Sequential(*(nn.Conv3d(4, 4, 1) for _ in range(3)))
         self.head = nn.Linear(4, 3)
 
     def forward(self, x):
-        x = self.convs(x.view(-1, 4, 1, 1)).flatten(1)
-        return self.head(torch.sin(x))  # sine
+        x = self.convs(x.view(-1, 4, 1, 1, 1)).flatten(1)
+        return self.head(torch.tan(x))  # tangent
 
 
 def test_all_operations_without_a_rule_are_listed_with_module_and_line():
@@ -84,8 +85,8 @@ def test_all_operations_without_a_rule_are_listed_with_module_and_line():
 
     message = refused("no rule", nn.ModuleDict({"odd": Odd()}), points(), loss)
     assert message.splitlines()[1:] == [
-        f"  conv2d with groups=2, in model.odd.convs.0 and 2 more times ({line('.flatten(1)')})",
-        f"  sin, in model.odd ({line('# sine')})",
+        f"  conv3d, in model.odd.convs.0 and 2 more times ({line('.flatten(1)')})",
+        f"  tan, in model.odd ({line('# tangent')})",
         f"  cumsum, in the loss ({line('# cumulative')})",
     ]
 
@@ -94,6 +95,12 @@ def changes_a_slice(model, x, y):
     logits = model(x)
     logits[:, 0] *= 2
     return F.cross_entropy(logits, y)
+
+
+def writes_into_zeros(model, x, y):
+    wide = torch.zeros(len(x), 5)
+    wide[:, :3] = model(x)
+    return F.cross_entropy(wide, y)
 
 
 def changes_its_rows(model, x, y):
@@ -122,19 +129,24 @@ def keeps_an_average(model, x, y):
         (keeps_an_average, "changes a parameter or a buffer"),
         (lambda m, x, y: classify(m, -x if random.random() < 1e-9 else x, y), "keep one draw"),
         (lambda m, x, y: classify(m, x * numpy.random.beta(9, 1), y), "keep one draw"),
-        (lambda m, x, y: classify(m, x + torch.randn_like(x), y), "randn_like, in the loss"),
+        (lambda m, x, y: classify(m, x * torch.poisson(x.abs()), y), "poisson, in the loss"),
+        (writes_into_zeros, "changes a part or a view"),
         (lambda m, x, y: classify(m, x, y).half().float(), "torch.float16"),
-        (lambda m, x, y: classify(m, x / x.std(), y), "several rows together"),
+        (lambda m, x, y: classify(m, x / x.cumsum(0), y), "several rows together"),
         (lambda m, x, y: classify(m, x, y) * y.sum().item(), "several rows together"),
         (lambda m, x, y: m(x)[y > 0].square().mean(), "index"),
         (
-            lambda m, x, y: (m(x) * torch.arange(len(x)).view(-1, 1)).mean(),
-            "depends on the batch size",
+            lambda m, x, y: classify(m, x, y) if x.sum() > 0 else m(x).mean(),
+            r"row \d+: Python takes another branch",
         ),
-        (lambda m, x, y: classify(m, x, y) * len(x) ** 0.5, "the exported graph is not the model"),
-        (lambda m, x, y: classify(m, x, y) if x.sum() > 0 else m(x).mean(), "cannot trace"),
-        (lambda m, x, y: m(x)[torch.arange(len(y)), y].mean(), "index with other indices"),
-        (lambda m, x, y: m(x).masked_fill(m(x).bool(), 0).mean(), "to with a result of torch.bool"),
+        (
+            lambda m, x, y: m(x).mean() if m(x).sum() > 0 else m(x).sum(),
+            r"changes in training, in the loss \(.*:\d+\)",
+        ),
+        (
+            lambda m, x, y: m(x).mean() if y.max().item() > 0 else m(x).sum(),
+            r"branches on a tensor.* loss=",
+        ),
         (lambda m, x, y: torch.einsum("bii", m[0](x)[:, :4].view(-1, 2, 2)).mean(), "a diagonal"),
         (lambda m, x, y: m(x).sum(1), "must return one number"),
         (lambda m, x, y: x.mean(), "no parameter"),
@@ -152,8 +164,8 @@ def test_models_that_are_refused():
     refused("torch.nn.Module", "bert-base-uncased", points())
     refused("no parameter", mlp().requires_grad_(False), points())
     refused("returns no loss", mlp(), [x for x, _ in points()], None)
-    norm = nn.BatchNorm1d(4, track_running_stats=False)
-    refused("batch_norm with the statistics of the batch", nn.Sequential(norm, mlp()), points())
+    refused('batch_norm: expected one of .*"frozen"', mlp(), points(), batch_norm="freeze")
+    refused("accept: expected one of", mlp(), points(), accept=["all"])
 
 
 class Reversed(torch.autograd.Function):
@@ -170,10 +182,12 @@ class Reversed(torch.autograd.Function):
         return -dy
 
 
-def test_a_gradient_that_the_graph_lacks_is_noticed():
+def test_a_gradient_that_the_graph_lacks_is_noticed(monkeypatch):
     def loss(model, x, y):
         return F.cross_entropy(model[2](Reversed.apply(model[0](x))), y)
 
+    refused("ReversedBackward", mlp(), points(), loss)
+    monkeypatch.setattr(effects, "custom_gradient", lambda *_: None)
     refused("not the model.* 2 of 4 gradients differ, up to 0.bias", mlp(), points(), loss)
 
 
@@ -199,11 +213,64 @@ def hooks_its_logits(model, x, y):
         (lambda m: None, hooks_its_logits, "has a hook"),
     ],
 )
-def test_a_custom_gradient_that_the_compared_rows_do_not_show_is_named(prepare, loss, name):
+def test_a_custom_gradient_is_refused_unless_it_is_accepted(prepare, loss, name):
     model = mlp()
     prepare(model)
-    gradmill.export(model, points(), loss=loss, out="job")
+    assert 'accept=["gradient_hooks"]' in refused(name, model, points(), loss)
+    gradmill.export(model, points(), loss=loss, accept=["gradient_hooks"], out="job")
     assert name in notes()
+
+
+CALLS = 0
+
+
+def counts_globally(model, x, y):
+    global CALLS
+    CALLS += 1
+    return classify(model, x, y)
+
+
+class Scheduled:
+    def __init__(self):
+        self.schedule = {"steps": itertools.count()}
+
+    def __call__(self, model, x, y):
+        return classify(model, x, y) * (next(self.schedule["steps"]) < 1000)
+
+
+def counts_in_the_model(model, x, y):
+    model[1].calls = getattr(model[1], "calls", 0) + 1
+    return classify(model, x, y)
+
+
+def with_a_generator():
+    own = random.Random(1)
+    return lambda m, x, y: classify(m, x, y) * (own.random() < 2)
+
+
+@pytest.mark.parametrize(
+    ("loss", "name"),
+    [
+        (counts_globally, "loss.CALLS"),
+        (Scheduled(), "loss.schedule.steps"),
+        (counts_in_the_model, "model.1.calls"),
+        (with_a_generator(), "loss.own"),
+    ],
+)
+def test_state_that_changes_is_refused_although_the_loss_does_not_show_it(loss, name):
+    assert 'accept=["python_state"]' in refused(f"{name} changes from call", mlp(), points(), loss)
+    gradmill.export(mlp(), points(), loss=loss, accept="python_state", out="job")
+    assert name in notes()
+
+
+def test_a_branch_on_the_data_is_checked_on_every_row(trains_like_pytorch):
+    def loss(model, x, y):
+        return classify(model, x, y) * (2 if (y >= 0).all() else 1)
+
+    rows = points(400)
+    rows[399] = rows[399][0], -100
+    refused("row 399: Python takes another branch", mlp(), rows, loss)
+    trains_like_pytorch(mlp(), rows[:5], loss)
 
 
 def assigns_an_average(model, x, y):
@@ -239,7 +306,10 @@ def test_a_wrong_rule_is_noticed_behind_a_layer_of_zeros(monkeypatch):
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        ({"input_ids": [5, 6, 7]}, r"row 27: the column 'input_ids' is .*\[3\].*max_length"),
+        (
+            {"input_ids": [5, 6, 7]},
+            r"row 27: the column 'input_ids' is .*\[3\].*a mask of their length",
+        ),
         ({"input_ids": [5, 50, 7, 0]}, "row 27: an index of an embedding is 50, .* 0 to 49"),
         ({"label": -1}, "row 27: a label is -1"),
         ({"label": 0.5}, "row 27: the column 'label' is torch.float32"),
@@ -250,7 +320,8 @@ def test_a_wrong_rule_is_noticed_behind_a_layer_of_zeros(monkeypatch):
 def test_a_bad_row_is_named(change, message):
     rows = texts()
     rows[27].update(change)
-    refused("data, " + message, bert(), rows, None)
+    refused("data, " + message, bert(), rows, None, batch=4)
+    refused("data, row 27: ", bert(), rows, None)
     refused("validation, " + message, bert(), texts(), None, validation=rows)
 
 
@@ -264,9 +335,15 @@ def test_data_that_is_refused():
     rows = points(40)
     rows[37][0][2] = torch.nan
     refused("row 37: .*NaN", mlp(), rows)
-    # This loss divides by the whole batch's maximum, which only a late row reveals.
+    # This loss divides by the maximum of the rows so far, which only a late row reveals.
     rows = [(torch.tensor([1.0, 0, 0, 9 if at == 36 else 1]), 0) for at in range(40)]
-    refused("depends on the other rows", mlp(), rows, lambda m, x, y: classify(m, x / x.max(), y))
+    refused(
+        "depends on the other rows",
+        mlp(),
+        rows,
+        lambda m, x, y: classify(m, x / x.cummax(0)[0].clamp(min=1), y),
+        batch=4,
+    )
 
 
 @pytest.mark.parametrize("count", [1, 11, 12, 13, 24, 25, 40])
@@ -301,7 +378,8 @@ class Augmenting(torch.utils.data.Dataset):
 def test_a_dataset_is_streamed_and_its_draws_are_stored(caplog):
     model = nn.Sequential(nn.Conv2d(3, 3, 32), nn.Flatten())
     job = {"loss": lambda m, x, y: classify(m, x / 255, y), "out": "job", "overwrite": True}
-    gradmill.export(model, Augmenting(4), **job)
+    refused('accept=."augmentation"', model, Augmenting(4), job["loss"])
+    gradmill.export(model, Augmenting(4), accept=["augmentation"], **job)
     tracemalloc.start()
     gradmill.export(model, Augmenting(3000), copies=2, **job)
     peak = tracemalloc.get_traced_memory()[1]
@@ -320,7 +398,7 @@ def test_a_dataset_dict_with_text_and_other_columns(caplog):
     job = gradmill.export(bert(), table.train_test_split(0.2), out="job")
     assert job == pathlib.Path("job/job.json").absolute()
     assert "does not take the columns ['id']" in caplog.text
-    for difference in ("padded to 4 tokens", "other random numbers", "attention weights"):
+    for difference in ("other random numbers", "attention weights"):
         assert difference in notes()
         assert difference in caplog.text
     assert [len(numpy.load(f"job/{name}.npy")) for name in ("x", "validation_x")] == [24, 6]
@@ -349,20 +427,24 @@ def test_pil_images_have_their_channels_first():
     pixels = numpy.arange(24, dtype=numpy.uint8).reshape(2, 4, 3)
     table = datasets.Dataset.from_list([{"image": PIL.Image.fromarray(pixels), "y": 1}] * 3)
     model = nn.Sequential(nn.Conv2d(3, 3, (2, 4)), nn.BatchNorm2d(3), nn.Flatten())
-    gradmill.export(model, table, loss=lambda m, image, y: classify(m, image / 255, y), out="job")
+    loss = lambda m, image, y: classify(m, image / 255, y)
+    gradmill.export(model, table, loss=loss, batch_norm="frozen", out="job")
     assert numpy.load("job/x.npy")[0].tolist() == pixels.transpose(2, 0, 1).flatten().tolist()
     assert "Batch norm uses its running statistics" in notes()
 
 
-def test_a_model_that_differs_in_eval_mode_is_trained_in_training_mode():
+def test_a_model_that_differs_in_eval_mode_is_evaluated_in_it():
     def loss(model, x, y):
         return classify(model, x, y) * (2 if model.training else 1)
 
     model, rows = mlp().eval(), points(4)
-    job = gradmill.export(model, rows, loss=loss, out="job")
-    assert "another loss in eval mode" in notes()
-    expected = 2 * classify(model, *torch.utils.data.default_collate(rows)).item()
-    assert gradmill.train(job, out="result").history[0]["loss"] == pytest.approx(expected)
+    job = gradmill.export(model, rows, loss=loss, validation=rows, out="job")
+    expected = classify(model, *torch.utils.data.default_collate(rows)).item()
+    run = gradmill.train(job, out="result", allow=["leaked_validation"])
+    assert next(each["loss"] for each in run.history if "loss" in each) == pytest.approx(
+        2 * expected
+    )
+    assert gradmill.evaluate(run, job)["metrics"]["loss"]["base"] == pytest.approx(expected)
 
 
 def test_a_parameter_outside_the_model_is_refused():
@@ -440,21 +522,24 @@ def test_load_into_another_model():
         gradmill.load_into("job", model)
 
 
-def test_other_frozen_parameters_and_buffers_are_warned_of(caplog):
+def test_other_frozen_parameters_and_buffers_are_refused(caplog):
     model = nn.Sequential(nn.Linear(4, 8), nn.BatchNorm1d(8), nn.Linear(8, 3).requires_grad_(False))
+    model[1].num_batches_tracked += 1
     rows = [(torch.randn(4), at % 3) for at in range(20)]
     job = gradmill.export(model, rows, loss=lambda m, x, y: F.cross_entropy(m(x), y), out="job")
     run = gradmill.train(job, out="result", lr=0.1)
 
     def said(target):
         caplog.clear()
-        run.load_into(target)
+        run.load_into(target, strict=False)
         return caplog.text
 
     for dtype in torch.float32, torch.float64, torch.bfloat16, torch.float16:
         assert not said(copy.deepcopy(model).to(dtype))
     model[1].running_mean += 1
     assert "1.running_mean had other values" in said(model)
+    with pytest.raises(gradmill.InputError, match="not the model that was trained.*strict=False"):
+        run.load_into(model)
     model[2].reset_parameters()
     assert "2.weight and 2 more had other values" in said(model)
     with pytest.raises(gradmill.InputError, match="meta device"):

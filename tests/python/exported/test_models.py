@@ -4,10 +4,7 @@ It also checks that these graphs train in lower precisions, and on a broker.
 """
 
 import json
-import os
 import pathlib
-import socket
-import subprocess
 
 import gradmill
 import handwritten
@@ -16,7 +13,7 @@ import pytest
 import torch
 import torch.nn.functional as F
 import transformers
-from conftest import graph_of_job, operations_of_job
+from conftest import graph_of_job, has_one_hash, job_change, operations_of_job
 from torch import nn
 
 # The tolerance is wider with ReLUs and max pooling, since rounding can flip their decisions.
@@ -25,6 +22,7 @@ RELUS = {"tolerance": 1e-2}
 
 def frozen_batch_norm(channels):
     norm = nn.BatchNorm2d(channels)
+    norm.num_batches_tracked += 1
     norm.running_mean.normal_(0, 0.1)
     norm.running_var.uniform_(0.1, 0.5)
     return norm
@@ -265,37 +263,23 @@ def test_bf16_rounds_only_the_products_of_the_model():
     assert rounded == pytest.approx(exact, rel=0.01)
 
 
-def free_address():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return f"tcp://127.0.0.1:{probe.getsockname()[1]}"
-
-
-@pytest.fixture
-def broker(tmp_path, monkeypatch):
-    """Runs a broker with a worker."""
-    for name in ("XDG_CONFIG_HOME", "XDG_CACHE_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
-        monkeypatch.setenv(name, str(tmp_path / "home"))
-    monkeypatch.setenv("GRADMILL_PRIORITY", "normal")
-    words = [os.environ["GM_PROGRAM"], "up", "--listen", free_address()]
-    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as up:
-        try:
-            assert any("gradmill submit" in line for line in up.stdout)
-            yield
-        finally:
-            up.terminate()
-            up.communicate()
-
-
 @pytest.mark.usefixtures("broker")
 @pytest.mark.parametrize("up", ["bilinear", "transposed"])
 def test_a_broker_gives_the_weights_of_local_training(up):
     model, rows = handwritten.UNet(up=up), handwritten.shapes(8)
     job = gradmill.export(model, rows, loss=handwritten.pixel_loss, out="job")
-    words = [os.environ["GM_PROGRAM"], "submit", job, "--out", "pooled"]
-    submit = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
-    assert submit.returncode == 0, submit.stderr
-    assert gradmill.train(job, out="alone").params in submit.stdout + submit.stderr
+    has_one_hash(job)
+
+
+@pytest.mark.usefixtures("broker")
+def test_a_broker_combines_statistics_and_draws_as_local_training_does():
+    def loss(model, image, mask):
+        return handwritten.pixel_loss(model, image + torch.randn(image.shape), mask)
+
+    model, rows = handwritten.UNet(norm=nn.BatchNorm2d), handwritten.shapes(12)
+    job = gradmill.export(model, rows, loss=loss, out="job")
+    has_one_hash(job_change(job, steps=20, shards=3)).load_into(model)
+    assert {int(x) for name, x in model.named_buffers() if "tracked" in name} == {20}
 
 
 def test_a_precision_that_does_not_exist_is_refused():

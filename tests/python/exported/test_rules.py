@@ -14,7 +14,7 @@ import timm
 import torch
 import torch.nn.functional as F
 import transformers
-from conftest import graph_of_job, operations_of_job
+from conftest import graph_of_job, operations_of_job, ours_at
 from gradmill._torch import rules, translate
 from torch import nn
 
@@ -58,6 +58,10 @@ TEXT_MODELS = {
     "bert with several labels": (bert, lambda ids, _: (ids[:5] % 2).float()),
     "lora": (
         lambda: peft.get_peft_model(bert(), peft.LoraConfig(task_type="SEQ_CLS", lora_dropout=0.1)),
+        one_class,
+    ),
+    "lora with checkpointing": (
+        lambda: peft.get_peft_model(checkpointing(), peft.LoraConfig(task_type="SEQ_CLS")),
         one_class,
     ),
     "roberta": (
@@ -144,6 +148,7 @@ def test_image_models(name, trains_like_pytorch):
     model = IMAGE_MODELS[name]()
     for module in model.modules():
         if isinstance(module, nn.BatchNorm2d):
+            module.num_batches_tracked += 1
             module.running_mean.normal_(0, 0.1)
             module.running_var.uniform_(0.5, 2)
     rows = [(torch.randint(256, [3, 28, 28], dtype=torch.uint8), at) for at in range(4)]
@@ -300,6 +305,74 @@ EXPRESSIONS = {
         F.conv_transpose2d(h[:, :2], m.k, m.c, stride, padding, more)
         for stride, padding, more in [(1, 0, 0), (2, 1, 1), (3, 0, 2), ((4, 2), (2, 0), (1, 0))]
     ],
+    "roots and powers": lambda m, h: [
+        *((h.square() + 1).pow(p) for p in (0.5, -0.5, 1.5, -2, 0)),
+        *((h.abs() + 1).sqrt(), (h * h + 1).rsqrt(), 2 ** h.tanh(), h.tanh() ** 7, (h * h).log1p()),
+        *(h.norm(dim=1), h.norm(1, dim=(2, 3)), h.var(2), h.std((1, 3), correction=0)),
+        *(
+            h.sin(),
+            h.cos(),
+            (h * h + 1).reciprocal(),
+            torch._weight_norm(m.w, m.c.view(4, 1, 1)) * h,
+        ),
+    ],
+    "hard activations": lambda m, h: [
+        *(f(h * 3) for f in (F.relu6, F.hardtanh, F.hardsigmoid, F.hardswish, F.elu, F.mish)),
+        *(F.hardtanh(h.relu(), 0, 1), F.glu(h, 2), F.softplus(h, 2), h.lerp(m.v, 0.3)),
+        torch.addcmul(h, h, m.v, value=0.5),
+    ],
+    "whole numbers": lambda m, h: [
+        *(h * (h * 3).floor(), h * h.sign(), h * (h * 3).long(), h * ((h * 9).long() // 2 % 3)),
+        *(h * h.relu().bool(), h * (h > 1).any(2, keepdim=True)),
+    ],
+    "extremes": lambda m, h: [
+        *(h.amax(1), h.relu().amin((2, 3)), h.max(2).values, h.mT.min(1, keepdim=True)[0]),
+        *(torch.maximum(h, m.v), torch.min(h.relu(), h.mT.relu()), h[:, 0] * m.w.max()),
+        *(h[:, 0] * h.argmax(1), h[..., 0] * h.min(3).indices, h.logsumexp((1, 3))),
+        (h + 1e3).logsumexp(2) - 1e3,
+    ],
+    "moves": lambda m, h: [
+        *(h.roll(2, 1), h.roll((-1, 8), (2, 3)), h[:, ::2], h[..., 1::3, -5::2], h.flip(1, 3)),
+        *(h.narrow(2, 1, 3), h.repeat_interleave(2, 2), h.tile(2), h.tril(), h.triu(1)),
+        *(h.diagonal(0, 2, 3), h[:, 0] * m.v.diag(), F.pixel_shuffle(h, 2)),
+        *(F.pad(h, [2, 1, 0, 3], mode) for mode in ("reflect", "replicate", "circular")),
+        h.flatten(1)[:, ::3],
+    ],
+    "indices from the model": lambda m, h: [
+        *(h.gather(1, h.argmax(1, keepdim=True)), h.gather(3, h.argmin(2)[:, :2, None])),
+        *(F.embedding(h.argmax(3), m.w[0]), m.w[h.argmax(1)[:, 0], h.argmax(2)[:, 0] - 6]),
+        *(
+            h[torch.arange(len(h)), :, h[:, 0, 0].argmax(1)],
+            h.index_select(2, torch.tensor([4, 1])),
+        ),
+        torch.zeros_like(h).scatter_add(3, h.argmax(1, keepdim=True).expand_as(h), h),
+        h.index_add(1, torch.tensor([3, 3, 0, 1]), h.tanh()),
+        h.scatter(2, h.argmax(2, keepdim=True), 0.5),
+        h * F.one_hot(h.argmax(3), 6),
+    ],
+    "more convolutions": lambda m, h: [
+        *(F.conv2d(h, m.k[:, :2], groups=2), F.conv2d(h, m.k, dilation=2, padding="same")),
+        *(
+            F.conv2d(h, m.k[0, :, None], m.c, 2, 1, groups=4),
+            F.conv2d(h, m.k[..., :1, :1], m.c[:2]),
+        ),
+        F.conv1d(h[:, :, 0], m.k[:, :2, 0], dilation=2, groups=2),
+        F.conv_transpose1d(h[:, :2, 0], m.k[:, :, 0], stride=2, groups=2),
+    ],
+    "more pooling": lambda m, h: [
+        *(
+            F.max_pool2d(h, 3, 2, ceil_mode=True),
+            F.max_pool1d(h[:, 0], 2),
+            F.avg_pool1d(h[:, 0], 4, 1),
+        ),
+        *(F.adaptive_avg_pool1d(h[:, 0], 1), F.adaptive_max_pool2d(h, (3, 1))),
+        *(F.avg_pool2d(h, 4, 3, 1, True), F.interpolate(h[:, 0], 11, mode="linear")),
+    ],
+    "distances": lambda m, h: [
+        *(F.pairwise_distance(h[:, 0, 0], h[:, 1, 0]), torch.cdist(h[:, 0], h[:, 1])),
+        F.triplet_margin_loss(*h[:, :3, 0].unbind(1), reduction="none"),
+        F.margin_ranking_loss(h[:, 0], h[:, 1], h[:, 2].sign(), margin=0.3, reduction="none"),
+    ],
     "attention with other masks and shapes": lambda m, h: [
         *(
             attention(h, attn_mask=mask)
@@ -325,8 +398,79 @@ def test_expressions(name, trains_like_pytorch):
         return sum((part * weight).mean() for part, weight in zip(parts, weights))
 
     rows = [(torch.randn(4, 6, 6),) for _ in range(4)]
-    trains_like_pytorch(Weights(), rows, loss, lr=1, shards=2)
+    trains_like_pytorch(Weights(), rows, loss, lr=1, shards=2, export={"batch": 3})
     assert not graph_of_job()["couples_samples"]
+
+
+DRAWS = {
+    "noise": lambda h: [torch.randn_like(h), torch.randn(len(h), 6), torch.rand_like(h)],
+    "ranges": lambda h: [torch.empty_like(h).uniform_(-2, 3), torch.empty_like(h).normal_(1, 2)],
+    "integers": lambda h: [
+        torch.randint(3, 9, h.shape),
+        torch.randint_like(h, 4),
+        torch.randint(2, [6]),
+    ],
+    "masks": lambda h: [torch.bernoulli(h.sigmoid()), torch.rand(len(h), 1) < 0.5],
+    "a choice": lambda h: [F.gumbel_softmax(h), torch.distributions.Normal(h, 2).rsample()],
+}
+
+
+@pytest.mark.parametrize("name", DRAWS)
+def test_random_numbers_are_fresh_in_every_step(name, trains_like_pytorch):
+    def loss(model, x):
+        return sum((model(x) * each).square().mean() for each in DRAWS[name](model(x)))
+
+    rows = [(torch.randn(4),) for _ in range(5)]
+    trains_like_pytorch(nn.Linear(4, 6), rows, loss, steps=3, lr=0.005, shards=1)
+    first, second = (ours_at(step, 5)[1] for step in (0, 1))
+    assert first
+    assert not any(torch.allclose(a, b) for a, b in zip(first, second))
+    assert not graph_of_job()["couples_samples"]
+
+
+@pytest.mark.parametrize("kind", [nn.LSTM, nn.GRU])
+@pytest.mark.parametrize("options", [{}, {"num_layers": 2, "bidirectional": True, "bias": False}])
+def test_recurrent_layers(kind, options, trains_like_pytorch):
+    def loss(model, x):
+        outputs, state = model(x.transpose(0, 1))
+        ends = state if kind is nn.LSTM else [state]
+        return sum(
+            (each * torch.arange(len(each))[:, None, None].cos()).mean()
+            for each in (outputs, *ends)
+        )
+
+    trains_like_pytorch(kind(3, 4, **options), [(torch.randn(5, 3),) for _ in range(4)], loss, lr=1)
+
+
+FIXING = {
+    "a loop": lambda z: sum(z[at].square().sum() * at for at in range(len(z))) / 9,
+    "take_along_dim": lambda z: z.take_along_dim(z.argmax(1, keepdim=True), 1).mean(),
+    "fill_diagonal": lambda z: (z @ z.T).fill_diagonal_(0.5).mean(),
+    "a logarithm of the size": lambda z: z.square().mean() * math.log(len(z)),
+}
+
+
+@pytest.mark.parametrize("name", FIXING)
+def test_code_that_fixes_the_batch_size_trains_at_that_size_alone(name, trains_like_pytorch):
+    rows = [(torch.randn(4),) for _ in range(6)]
+    trains_like_pytorch(nn.Linear(4, 3), rows, lambda m, x: FIXING[name](m(x)), fixed=True)
+    with pytest.raises(gradmill.InputError, match="only for exactly 6; .* batch=3"):
+        gradmill.train("job", out="other", shards=2)
+
+
+def test_the_line_that_fixes_the_batch_size_is_named(caplog):
+    rows, loss = [(torch.randn(4),)] * 6, lambda m, x: m(x).view(int(len(x)), -1).square().mean()
+    gradmill.export(nn.Linear(4, 3), rows, loss=loss, out="job")
+    assert not graph_of_job()["couples_samples"]
+    assert "test_rules.py:" in caplog.text
+    with pytest.raises(gradmill.InputError, match="a batch of 1 needs .* fixes the batch size"):
+        gradmill.export(nn.Linear(4, 3), rows, loss=loss, batch=1, out="other")
+
+
+def test_a_branch_on_the_batch_size_limits_it(trains_like_pytorch):
+    loss = lambda m, x: m(x).square().mean() * (2 if 4 < len(x) <= 40 else 1)
+    trains_like_pytorch(nn.Linear(4, 3), [(torch.randn(4),) for _ in range(6)], loss)
+    assert (graph_of_job()["samples_min"], graph_of_job()["samples_max"]) == (5, 40)
 
 
 def test_a_product_is_transposed_by_swapping_its_operands(trains_like_pytorch):
@@ -430,6 +574,35 @@ LOSSES = {
     "sum": (lambda z, y: F.cross_entropy(z, y, reduction="sum") / 9, True),
     "masked mean": (lambda z, y: (z[:, 0] * (y > 1)).sum() / (y > 1).sum(), True),
     "centred": (lambda z, y: F.cross_entropy(z - z.mean(0), y), True),
+    "pairs": (lambda z, y: 1e-3 * (z[:, None] - z[None] + y[:, None] - 3).relu().mean(), True),
+    "pairs without the diagonal": (
+        lambda z, y: (z[:, 0] @ y.T.float()).triu(1).sum() / (len(z) * (len(z) - 1)),
+        True,
+    ),
+    "a root of the batch size": (lambda z, y: F.cross_entropy(z, y) * len(z) ** 0.5, True),
+    "places in the batch": (
+        lambda z, y: (z[:, 0] * y * torch.arange(1, len(z) + 1)[:, None]).mean(),
+        True,
+    ),
+    "an identity": (
+        lambda z, y: (
+            ((z[:, 0] @ y.T.float() - torch.eye(len(z))) * torch.full([1], len(z))).square().mean()
+            / 999
+        ),
+        True,
+    ),
+    "data of the whole batch": (
+        lambda z, y: F.mse_loss(z[:, 0], y.roll(1, 0) / y.float().std()),
+        True,
+    ),
+    "half of the batch": (
+        lambda z, y: F.cross_entropy(z[: len(z) // 2], y[-(len(z) // 2) :]),
+        True,
+    ),
+    "the label's logit": (
+        lambda z, y: z[torch.arange(len(y)), y[:, 0]].mean() + z.gather(1, y[:, None]).mean(),
+        False,
+    ),
     "contrastive": (lambda z, y: clip_loss(z, y) + (z[:, 2] * y).mean(), True),
 }
 
@@ -440,7 +613,9 @@ def test_losses(name, trains_like_pytorch, caplog):
     labels = [[0, 1, 2, 3], [2, 2, 5, 1], [4, 1, 1, 0], [5, 3, 3, 4]]
     rows = [(torch.randn(6, 4), torch.tensor(each)) for each in labels]
     loss = lambda model, x, y: function(model(x), y)
-    trains_like_pytorch(nn.Linear(4, 4), rows, loss, shards=1 if couples else 2)
+    trains_like_pytorch(
+        nn.Linear(4, 4), rows, loss, shards=1 if couples else 2, export={"batch": 7}
+    )
     assert graph_of_job()["couples_samples"] == couples
     assert ("one shard at a time" in caplog.text) == couples
 
@@ -482,7 +657,9 @@ def test_a_sigmoid_that_rounds_to_one_keeps_its_loss():
     x, y = torch.tensor([[1.0], [-2], [3], [500]]), torch.tensor([[1.0], [0], [0], [0]])
     loss = lambda model, x, y: F.binary_cross_entropy(model(x).sigmoid(), y)
     run = gradmill.train(
-        gradmill.export(model, list(zip(x, y)), loss=loss, out="job"), out="result"
+        gradmill.export(model, list(zip(x, y)), loss=loss, batch=3, out="job"),
+        out="result",
+        batch=4,
     )
     assert run.history[0]["loss"] == pytest.approx(F.binary_cross_entropy_with_logits(x, y).item())
 
@@ -592,7 +769,7 @@ def every_rule_is_tested(request):
     used, apply_rule = set(), translate._apply_rule
 
     def noting(graph, node, *rest):
-        used.add(rules.RULES.get(translate._operation_name(node.target)))
+        used.add(rules.RULES.get(translate.operation_name(node.target)))
         return apply_rule(graph, node, *rest)
 
     with pytest.MonkeyPatch.context() as patch:

@@ -107,7 +107,7 @@ def test_images_and_labels_that_are_left_out():
     [
         lambda x: x.clamp(max=100).log1p(),
         lambda x: torch.where(x > 100, 0, x),  # This changes none of the example rows.
-        lambda x: x.long().float(),
+        lambda x: x.floor(),
         # This looks like an inverted padding mask, but the column is not a mask.
         lambda x: (x < 0.5).float(),
     ],
@@ -150,10 +150,10 @@ def test_label_smoothing_and_class_weights(options):
         return F.cross_entropy(model(x), y, **options).mean()
 
     rows = [(torch.randn(4), at % 3) for at in range(12)]
+    rows[9] = rows[9][0], -100
     check_records(nn.Linear(4, 3), rows[:5], rows, loss)
-    for label in (3, -100):
-        with pytest.raises(gradmill.InputError, match=f"has {label}, but .* only 0 to 2"):
-            gradmill.write_records("job", [(torch.randn(4), label)], people=[1], out="other")
+    with pytest.raises(gradmill.InputError, match="has 3, but .* only 0 to 2"):
+        gradmill.write_records("job", [(torch.randn(4), 3)], people=[1], out="other")
 
 
 def test_a_site_hears_of_columns_that_are_left_out(caplog):
