@@ -189,7 +189,7 @@ static enum gm_status stacked_tensors_read(const struct gm_weight *stack, enum g
     const struct gm_tensor_desc desc = gm_weight_desc(stack);
     const uint64_t each = gm_tensor_count(&desc) / stack->stack.members;
     for (uint64_t end = first + count, some; first < end; first += some) {
-        struct gm_weight member;
+        struct gm_weight member = {0};
         some = gm_u64_min(end - first, each - first % each);
         GM_TRY(gm_weight_member(stack, (uint32_t)(first / each), &member, err));
         GM_TRY(gm_weight_read(&member, dtype, first % each, some, out, err));

@@ -56,7 +56,7 @@ static void broadcast_launch(struct gm_lowering *l, enum gm_kernel kernel)
     matrix_launch(l, kernel, input_count);
     gm_lower_attr_u64(l, GM_BROADCAST_COUNT);
     gm_lower_attr_u64(l, GM_BROADCAST_INNER);
-    gm_lower_u64(l, gm_tensor_count(l->inputs[input_count - 1]) /
+    gm_lower_u64(l, gm_tensor_count(l->inputs[input_count > 1]) /
                         (narrow ? 1 : gm_tensor_cols(l->outputs)));
     gm_lower_u32(l, narrow);
     if (input_count > 1)

@@ -1,6 +1,7 @@
 /* Runs a kernel launch. The warps of a block take turns from barrier to barrier, in forward and in
    reverse order, so that a missing barrier shows. Within a warp, the lanes with the lowest program
    counter run first, which makes divergent lanes converge again. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "ptx.h"
@@ -236,6 +237,7 @@ void ptx_grid_run(struct ptx_launch *launch)
     const uint32_t warp_count = (launch->thread_count + PTX_LANES - 1) / PTX_LANES;
     const size_t row_count = launch->kernel->row_count;
     uint32_t(*rows)[PTX_LANES] = registers_get(warp_count * row_count * sizeof *rows);
+    assert(warp_count > 0 && rows != NULL);
     for (uint32_t i = 0; i < warp_count; i++) {
         warps[i] = (struct ptx_warp){.launch = launch, .rows = rows + i * row_count, .index = i};
         constants_fill(&warps[i]);

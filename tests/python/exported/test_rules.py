@@ -459,7 +459,7 @@ def test_code_that_fixes_the_batch_size_trains_at_that_size_alone(name, trains_l
 
 
 def test_the_line_that_fixes_the_batch_size_is_named(caplog):
-    rows, loss = [(torch.randn(4),)] * 6, lambda m, x: m(x).view(int(len(x)), -1).square().mean()
+    rows, loss = [(torch.randn(4),)] * 6, lambda m, x: m(x).view(int(x.shape[0]), -1).square().mean()
     gradmill.export(nn.Linear(4, 3), rows, loss=loss, out="job")
     assert not graph_of_job()["couples_samples"]
     assert "test_rules.py:" in caplog.text

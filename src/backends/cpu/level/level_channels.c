@@ -45,7 +45,7 @@ static struct job job_of(const struct gm_cpu_call *call, piece_run *run)
 /* `terms` is the work for one element. */
 static void job_run(struct job *job, size_t terms)
 {
-    job->item_rows = ITEM_FLOATS / (job->cols * terms) + 1;
+    job->item_rows = ITEM_FLOATS / (job->cols * terms + 1) + 1;
     gm_pool_run(job->call->pool, gm_size_divide_up(job->rows, job->item_rows), item_run, job);
 }
 
