@@ -126,6 +126,7 @@ static GM_INLINE struct ahead prefetch_target(enum gm_dtype dtype, const struct 
                           ROWS / STREAMS * matrix->row_bytes};
 }
 
+#ifdef __AVX2__
 static GM_INLINE bool scales_are_finite(const uint8_t *from, size_t row_bytes)
 {
     uint32_t carries = 0;
@@ -137,6 +138,7 @@ static GM_INLINE bool scales_are_finite(const uint8_t *from, size_t row_bytes)
     }
     return carries >> 31 == 0;
 }
+#endif
 
 static GM_INLINE void tile_fill(enum gm_dtype dtype, const uint8_t *from, size_t row_bytes,
                                 size_t row_count, size_t cols, struct ahead ahead,
