@@ -170,7 +170,7 @@ def compare_steps(model, theirs, rows, loss, *, steps=2, lr=0.05, tolerance=1e-3
         losses.append(value.item())
     assert [step["loss"] for step in run.history] == pytest.approx(losses, rel=1e-4, abs=1e-6)
 
-    moved = wrong = 0.0
+    moved = wrong = worst = 0.0
     ours = model.state_dict()
     for name, expected in theirs.state_dict().items():
         if expected.equal(start[name]) and not name.endswith("bias"):
@@ -180,7 +180,9 @@ def compare_steps(model, theirs, rows, loss, *, steps=2, lr=0.05, tolerance=1e-3
             continue
         moved += float((expected - start[name]).double().square().sum())
         wrong += float((expected - ours[name]).double().square().sum())
+        worst = max(worst, float((expected - ours[name]).abs().max()))
     assert moved > 0
+    print(f"no weight is off by more than {worst:.1e}")
     print(f"the relative error of the update is {(wrong / moved) ** 0.5:.1e}")
     assert (wrong / moved) ** 0.5 < tolerance
     return run
