@@ -185,6 +185,19 @@ enum gm_status gm_cuda_buffer_copy(struct gm_buffer *target, uint64_t offset_byt
     return GM_OK;
 }
 
+/* One buffer needs no batch, whose parameter has 4 KiB. */
+static enum gm_status finite_launch_one(struct gm_cuda_device *device, uint64_t params[static 4],
+                                        struct gm_error *err)
+{
+    struct gm_cuda_launch launch;
+    uint64_t row_first = 0;
+    void *pointers[] = {&params[0], &params[1], &params[2], &params[3], &row_first};
+    gm_cuda_launch_init(device, GM_KERNEL_check_finite, params[0], 1, &launch);
+    launch.params = pointers;
+    launch.row_first = &row_first;
+    return gm_cuda_launch(device, device->compute.stream, &launch, err);
+}
+
 /* Leaves the device's word as it is, or a smaller position that is not finite. */
 static enum gm_status finite_launch(struct gm_cuda_device *device, struct gm_buffer *const *buffers,
                                     uint32_t count, struct gm_error *err)
@@ -192,13 +205,15 @@ static enum gm_status finite_launch(struct gm_cuda_device *device, struct gm_buf
     struct gm_batch batch = {};
     for (uint32_t i = 0; i < count; i++) {
         const struct gm_cuda_buffer *buffer = gm_cuda_buffer_of(buffers[i]);
-        const uint64_t params[] = {buffer->base.size_bytes / sizeof(float), buffer->address,
-                                   device->word, 0};
+        uint64_t params[] = {buffer->base.size_bytes / sizeof(float), buffer->address, device->word,
+                             0};
         if (params[0] == 0)
             continue;
         if (!gm_cuda_batch_has_room(batch.member_count, 4))
             GM_TRY(gm_cuda_batch_launch(device, &batch, err));
         GM_TRY(gm_cuda_await(device, &device->compute, &device->copies, buffer->written, err));
+        if (count == 1)
+            return finite_launch_one(device, params, err);
         gm_cuda_batch_add(&batch, GM_KERNEL_check_finite, params[0], params, 4);
     }
     return gm_cuda_batch_launch(device, &batch, err);
