@@ -237,6 +237,7 @@ bool ptx_access_decode(struct ptx_instruction *in, const char *opcode)
 {
     static const struct ptx_form forms[] = {
         {"atom.global.min.u32", atomic_min, .space = PTX_GLOBAL, .cost = ACCESS_COST},
+        {"atom.min.u32", atomic_min, .space = PTX_GLOBAL, .cost = ACCESS_COST},
         {"cp.async.ca.shared.global", copy_start, .space = PTX_SHARED, .cost = 8 * ACCESS_COST},
         {"cp.async.cg.shared.global", copy_start, .space = PTX_SHARED, .cost = 8 * ACCESS_COST},
         {"cp.async.commit_group", copies_commit, .cost = 1},
