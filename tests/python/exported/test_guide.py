@@ -54,11 +54,12 @@ def test_the_guide():
 
 
 def test_the_reference():
-    def picture(label):
-        return PIL.Image.new("RGB", (16, 16), (25 * label, 250 - 25 * label, 99)), label
+    def picture(label, blue=99):
+        return PIL.Image.new("RGB", (16, 16), (25 * label, 250 - 25 * label, blue)), label
 
     rows = [picture(at % 10) for at in range(32)]
-    names = follow("reference/pytorch.md", train_set=rows, test_set=rows)
+    others = [picture(label, blue=90) for label in range(10)]
+    names = follow("reference/pytorch.md", train_set=rows, test_set=others)
     losses = [step["loss"] for step in names["run"].history if "loss" in step]
     assert len(losses) == 3
     assert losses[-1] < losses[0]
