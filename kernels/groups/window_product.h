@@ -16,7 +16,8 @@
 #include "kernels/groups/tile.h"
 #include "kernels/num/window.h"
 
-#define GM_WP_ROWS 128 /* of a tile */
+/* A tile has this many rows and columns. */
+#define GM_WP_ROWS 128
 #define GM_WP_COLS 64
 
 #define GM_WP_PARAMS                                                                               \
@@ -47,7 +48,7 @@ struct gm_wp {
     GM_GLOBAL const float *left, *right, *bias;
     GM_GLOBAL float *y;
     gm_u32 pass, group, channels, outputs; /* The last two are those of one group. */
-    gm_u32 h, w;                           /* of the left operand */
+    gm_u32 h, w;                           /* The left operand has these sides. */
     gm_u32 m, n, k_first, k_last;
     struct gm_tile_place place;
     struct gm_wp_index rows[GM_WP_ROWS];

@@ -18,7 +18,7 @@ struct loop {
 struct share {
     struct loop *loop;
     pthread_t thread;
-    uint64_t index; /* of the last item that it took */
+    uint64_t index; /* The thread took this item last. */
     enum gm_status status;
     struct gm_error error;
 };

@@ -27,7 +27,7 @@ static int64_t pixel_find(const struct gm_case *c, const uint64_t *x, const uint
 
 enum { X, W, Y };
 
-/* Of each x, w and y that meet, the one that is `result` gets the product of the other two. */
+/* Wherever elements of x, w and y meet, that of `result` gets the product of the other two. */
 static void products_add(const struct gm_case *c, const uint64_t *const dims[3],
                          double *const values[3], int result)
 {

@@ -66,7 +66,7 @@ def cards_check(job, plan, steady):
     assert all(record["plans"] == record["loaded_bytes"] == 0 for record in steady)
     assert sum(record["allocations"] for record in steady) <= RESULT_TENSORS * (job.cards - 1) * (job.shards > job.cards)
     for event in {record["event"] for record in steady} & set("sd"):
-        assert any(record["least_kernels"] > 4000 for record in steady if record["event"] == event)
+        assert any(record["least_kernels"] > 4900 for record in steady if record["event"] == event)
     assert steady[-1]["bytes"] <= min(1.02 * plan["peak_bytes"], plan["limit_bytes"])
     # The host must wait once for a whole pinned block, and not for each of its tensors.
     assert plan["host_bytes"] or min(record["waits"] for record in steady if record["event"] == "s") < 20 * job.shards
@@ -100,7 +100,7 @@ def job_check(program, job):
         # A segment's state alternates between two sets of buffers, and there may be room for the
         # graphs of only one set.
         steps = [record["replayed"] for record in steady if record["event"] == "s"]
-        assert all(one + next_one > 4000 for one, next_one in itertools.pairwise(steps))
+        assert all(one + next_one > 4900 for one, next_one in itertools.pairwise(steps))
         assert all(record["replayed"] > 10 * record["launched"] for record in steady if record["event"] == "d")
 
 
