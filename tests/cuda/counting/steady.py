@@ -100,7 +100,7 @@ def job_check(program, job):
         # A segment's state alternates between two sets of buffers, and there may be room for the
         # graphs of only one set.
         steps = [record["replayed"] for record in steady if record["event"] == "s"]
-        assert all(one + next_one > 4900 for one, next_one in itertools.pairwise(steps))
+        assert all(one + next_one > 5000 for one, next_one in itertools.pairwise(steps))
         assert all(record["replayed"] > 10 * record["launched"] for record in steady if record["event"] == "d")
 
 
