@@ -86,17 +86,12 @@ GM_FN gm_u32 gm_codes_word_index(gm_u32 i)
     return i / 2 * 8 + GM_LOCAL_ID % 4 * 2 + i % 2;
 }
 
-/* Quantizes a block, storing this thread's packed words in `words` and returning their line's
-   scale. The block is given as for gm_codes_input_block_load, but the counts may exceed its size.
-   `tops` is scratch space for each thread's maximum. */
-GM_FN float gm_codes_quantize(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCAL_MEM gm_i32 *tops,
-                              GM_GLOBAL const unsigned short *x, gm_u64 at, gm_u64 cols,
-                              gm_u64 line_count, gm_u64 term_count, gm_u32 turned, gm_u32 format,
-                              GM_LOCAL_MEM const float *nf4)
+/* Quantizes the block that the threads have just written to `tile`. It stores this thread's packed
+   words in `words`, and returns their line's scale. `tops` is scratch space for each thread's
+   maximum. */
+GM_FN float gm_codes_tile_quantize(gm_u32 words[8], GM_LOCAL_MEM float *tile,
+                                   GM_LOCAL_MEM gm_i32 *tops)
 {
-    gm_codes_input_block_load(
-        tile, x, at, cols, line_count < GM_CODES_LINES ? (gm_u32)line_count : GM_CODES_LINES,
-        term_count < GM_INT8_BLOCK ? (gm_u32)term_count : GM_INT8_BLOCK, turned, format, nf4);
     GM_BARRIER();
     gm_codes_hadamard_begin(tile);
     GM_BARRIER();
@@ -120,6 +115,19 @@ GM_FN float gm_codes_quantize(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCA
     for (gm_u32 i = 0; i < 8; i++)
         words[i] = gm_int8_quantize_four(v + 4 * i, factor);
     return gm_int8_scale(top);
+}
+
+/* Loads a block and quantizes it. It is given as for gm_codes_input_block_load, but the counts may
+   exceed its size. */
+GM_FN float gm_codes_quantize(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCAL_MEM gm_i32 *tops,
+                              GM_GLOBAL const unsigned short *x, gm_u64 at, gm_u64 cols,
+                              gm_u64 line_count, gm_u64 term_count, gm_u32 turned, gm_u32 format,
+                              GM_LOCAL_MEM const float *nf4)
+{
+    gm_codes_input_block_load(
+        tile, x, at, cols, line_count < GM_CODES_LINES ? (gm_u32)line_count : GM_CODES_LINES,
+        term_count < GM_INT8_BLOCK ? (gm_u32)term_count : GM_INT8_BLOCK, turned, format, nf4);
+    return gm_codes_tile_quantize(words, tile, tops);
 }
 
 /* Returns the offset in shared memory of a line's vector of four words number `four`. The layout is

@@ -15,19 +15,18 @@
 #define GM_I8_STEP  (GM_I8_ROWS * GM_I8_ITEMS)
 #define GM_I8_LOCAL (2 * GM_I8_STEP)
 
+/* Row or column `at` of a quantized operand, which has `count` of them. */
 struct gm_i8_line {
-    GM_GLOBAL const gm_u32 *codes, *scales;
-    gm_u32 count; /* the number of rows or columns in the operand */
+    GM_GLOBAL const gm_u32 *x;
+    gm_u32 indirect, count, blocks, at;
 };
 
-/* Locates the values and scales of row or column `at` of a quantized operand. An index past the end
-   is clamped, and the results computed from it are never stored. */
-GM_FN struct gm_i8_line gm_i8_line_locate(GM_GLOBAL const gm_u32 *x, gm_u32 count, gm_u32 words,
-                                          gm_u32 at)
+/* An index past the end is clamped, and the results computed from it are never stored. */
+GM_FN struct gm_i8_line gm_i8_line_locate(GM_GLOBAL const gm_u32 *x, gm_u32 indirect, gm_u32 count,
+                                          gm_u32 words, gm_u32 at)
 {
-    const gm_u64 line = at < count ? at : count - 1;
-    const struct gm_i8_line out = {
-        x + line * words, x + gm_int8_scales_at(count, words / GM_INT8_WORDS, 0) + line, count};
+    const struct gm_i8_line out = {x, indirect, count, words / GM_INT8_WORDS,
+                                   at < count ? at : count - 1};
     return out;
 }
 
@@ -39,10 +38,15 @@ GM_FN void gm_i8_vector_unpack(gm_u32 *x, gm_u4 v)
 GM_FN void gm_i8_fetch(gm_u32 next[GM_I8_ROWS], const struct gm_i8_line *line, gm_u32 word,
                        const gm_u32 dots)
 {
+    const gm_u32 block = word / GM_INT8_WORDS;
+    GM_GLOBAL const gm_u32 *codes =
+        line->x + word % GM_INT8_WORDS +
+        gm_int8_codes_at(line->x, line->indirect, line->count, line->blocks, line->at, block);
     GM_UNROLL
     for (gm_u32 i = 0; i < (dots ? 4 : 1); i++)
-        gm_i8_vector_unpack(next + 4 * i, ((GM_GLOBAL const gm_u4 *)(line->codes + word))[i]);
-    next[16] = line->scales[(gm_u64)(word / GM_INT8_WORDS) * line->count];
+        gm_i8_vector_unpack(next + 4 * i, ((GM_GLOBAL const gm_u4 *)codes)[i]);
+    next[16] =
+        gm_int8_scale_bits(line->x, line->indirect, line->count, line->blocks, line->at, block);
 }
 
 GM_FN void gm_i8_store(GM_LOCAL_MEM gm_u32 *step, const gm_u32 next[GM_I8_ROWS], const gm_u32 dots)
@@ -122,33 +126,37 @@ GM_FN void gm_i8_accumulators_flush(float chain[8][4], GM_LOCAL_MEM gm_u32 *step
 /* Computes one output tile. `first` and `columns` must be multiples of the tile size, unless the
    columns reach the end of y. */
 GM_FN void gm_i8_tile_compute(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps, gm_u32 group,
-                              const gm_u32 dots)
+                              gm_u32 part, const gm_u32 dots)
 {
     const struct gm_tile_place place = gm_tile_place(group, m, columns, GM_I8_SIDE, GM_I8_SIDE);
-    const struct gm_tile_out out = {y, bias, m, n, n % 4 == 0, flags & GM_INT8_BIAS};
+    const struct gm_tile_out out = {y + (gm_u64)part * m * n, bias, m, n, n % 4 == 0,
+                                    flags & GM_INT8_BIAS};
     const gm_u32 item = GM_LOCAL_ID, taken = dots ? 16 : 4;
     const gm_u32 row = item / 64 * 32 + gm_tile_lane_row(item % 32) * 4;
     const gm_u32 col = item / 32 % 2 * 32 + gm_tile_lane_col(item % 32) * 4;
     const struct gm_i8_line line =
-        item < GM_I8_SIDE ? gm_i8_line_locate(a, m, words, place.row + item)
-                          : gm_i8_line_locate(b, columns, words, place.col + item - GM_I8_SIDE);
+        item < GM_I8_SIDE
+            ? gm_i8_line_locate(a, flags & GM_INT8_INDIRECT, m, words, place.row + item)
+            : gm_i8_line_locate(b, 0, columns, words, place.col + item - GM_I8_SIDE);
     const gm_u32 segment = gm_int8_segment_blocks(flags) * GM_INT8_WORDS;
+    const gm_u32 begin = part * segment;
+    const gm_u32 end = flags & GM_INT8_SPLIT && begin + segment < words ? begin + segment : words;
     float chain[8][4] = {{0.0f}};
-    gm_u32 sums[8][4] = {{0}}, next[GM_I8_ROWS], done = 0;
-    gm_i8_fetch(next, &line, 0, dots);
-    while (done < words) {
+    gm_u32 sums[8][4] = {{0}}, next[GM_I8_ROWS], done = begin;
+    gm_i8_fetch(next, &line, done, dots);
+    while (done < end) {
         do {
             GM_LOCAL_MEM gm_u32 *step = steps + done / taken % 2 * GM_I8_STEP;
             gm_i8_store(step, next, dots);
             GM_BARRIER();
             done += taken;
-            gm_i8_fetch(next, &line, done < words ? done : 0, dots);
+            gm_i8_fetch(next, &line, done < end ? done : 0, dots);
             gm_i8_products_accumulate(sums, step, row, col, dots);
             if (done % GM_INT8_WORDS == 0)
                 gm_i8_scaled_sums_add(chain, sums, step, row, col, dots);
-        } while (done < words && (done & (segment - 1)) != 0);
+        } while (done < end && (done & (segment - 1)) != 0);
         gm_i8_accumulators_flush(chain, steps, &out, place.row + row, first + place.col + col,
-                                 done <= segment, done == words);
+                                 done <= begin + segment, done == end);
     }
 }
 
@@ -157,6 +165,6 @@ GM_FN void gm_i8_tile_compute(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps,
 #define GM_I8_MATMUL(dots)                                                                         \
     GM_LOCAL GM_ALIGNED16 gm_u32 steps[GM_I8_LOCAL];                                               \
     gm_i8_tile_compute(a, b, bias, y, m, n, words, flags, columns, first, steps,                   \
-                       (gm_u32)GM_GROUP(0), (dots))
+                       (gm_u32)GM_GROUP(0), (gm_u32)GM_GROUP(1), (dots))
 
 #endif

@@ -15,9 +15,15 @@
 #define GM_INT8_WORDS 32u /* the words in a quantized block; earlier values are in lower bits */
 
 /* The bits of a matmul kernel's `flags`. A weight's gradient has short segments, so that a device
-   may compute them side by side. */
+   may compute them side by side. With GM_INT8_SPLIT it does: each row of the launch takes one
+   segment, and stores it in a matrix of its own. */
 #define GM_INT8_BIAS           1u
 #define GM_INT8_SHORT_SEGMENTS 16u
+#define GM_INT8_SPLIT          32u
+#define GM_INT8_INDIRECT       64u /* The left operand is a table (gm_int8_codes_at). */
+
+/* A larger result has enough tiles to fill a GPU, so its K is not split. */
+#define GM_INT8_SPLIT_RESULTS_MAX (1u << 19)
 
 /* Returns the number of blocks in a segment of the dot rule. */
 GM_FN gm_u32 gm_int8_segment_blocks(gm_u32 flags)
@@ -158,6 +164,21 @@ GM_FN float gm_int8_term(float chain, float sum, float a_scale, float b_scale)
 GM_FN gm_u64 gm_int8_scales_at(gm_u64 lines, gm_u64 blocks, gm_u64 block)
 {
     return lines * (blocks * GM_INT8_WORDS + block);
+}
+
+/* Returns the index of a block's first word. The windows of a convolution share their pixels, so
+   its operand is `indirect`: it has the scales (blocks, lines), and then in the same order the
+   places of the codes, which count whole blocks from x on. */
+GM_FN gm_u64 gm_int8_codes_at(GM_GLOBAL const gm_u32 *x, gm_u32 indirect, gm_u64 lines,
+                              gm_u64 blocks, gm_u64 line, gm_u64 block)
+{
+    return GM_INT8_WORDS * (indirect ? x[(blocks + block) * lines + line] : line * blocks + block);
+}
+
+GM_FN gm_u32 gm_int8_scale_bits(GM_GLOBAL const gm_u32 *x, gm_u32 indirect, gm_u64 lines,
+                                gm_u64 blocks, gm_u64 line, gm_u64 block)
+{
+    return x[(indirect ? block * lines : gm_int8_scales_at(lines, blocks, block)) + line];
 }
 
 #endif

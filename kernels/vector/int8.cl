@@ -15,17 +15,16 @@ struct gm_vi8_lines {
 
 /* Loads one block of GM_VI8_SIDE rows or columns as floats. An index past the end is clamped, and
    the results computed from it are never stored. */
-GM_FN void gm_vi8_read(struct gm_vi8_lines *to, GM_GLOBAL const gm_u32 *x, gm_u32 lines,
-                       gm_u32 words, gm_u32 first, gm_u32 block)
+GM_FN void gm_vi8_read(struct gm_vi8_lines *to, GM_GLOBAL const gm_u32 *x, gm_u32 indirect,
+                       gm_u32 lines, gm_u32 blocks, gm_u32 first, gm_u32 block)
 {
     for (gm_u32 i = 0; i < GM_VI8_SIDE; i++) {
         const gm_u64 line = min(first + i, lines - 1);
         GM_GLOBAL const char *codes =
-            (GM_GLOBAL const char *)(x + line * words + block * GM_INT8_WORDS);
+            (GM_GLOBAL const char *)(x + gm_int8_codes_at(x, indirect, lines, blocks, line, block));
         for (gm_u32 v = 0; v < GM_VI8_VECTORS; v++)
             to->codes[i][v] = convert_float8(vload8(v, codes));
-        to->scales[i] =
-            gm_bits_f32(x[gm_int8_scales_at(lines, words / GM_INT8_WORDS, block) + line]);
+        to->scales[i] = gm_bits_f32(gm_int8_scale_bits(x, indirect, lines, blocks, line, block));
     }
 }
 
@@ -69,8 +68,8 @@ GM_GROUP_KERNEL(1) void gm_k_vector_int8_matmul(GM_INT8_MATMUL_PARAMS GM_GROUP_P
         const gm_u32 end = min(begin + segment, blocks);
         float4 chain[GM_VI8_SIDE][GM_VI8_SIDE / 4] = {{0.0f}};
         for (gm_u32 block = begin; block < end; block++) {
-            gm_vi8_read(&left, a, m, words, row, block);
-            gm_vi8_read(&right, b, columns, words, col, block);
+            gm_vi8_read(&left, a, flags & GM_INT8_INDIRECT, m, blocks, row, block);
+            gm_vi8_read(&right, b, 0, columns, blocks, col, block);
             for (gm_u32 e = 0; e < GM_VI8_SIDE * GM_VI8_SIDE / 8; e++)
                 gm_vi8_accumulate(chain, &left, e % 16 * 2, &right, e / 16 * 4);
         }

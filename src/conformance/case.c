@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "conformance/host_run.h"
+#include "core/ops/node_window.h"
 #include "core/quant.h"
 
 const char *gm_case_op_name(const struct gm_case_op *op)
@@ -22,7 +23,7 @@ static bool is_matmul(enum gm_op op)
 bool gm_case_is_of(const struct gm_case_op *op, enum gm_profile profile)
 {
     if (gm_profile_is_int8(profile))
-        return is_matmul(op->op);
+        return is_matmul(op->op) || (profile == GM_PROFILE_INT8_2 && gm_op_convolves(op->op));
     return profile < GM_PROFILE_COUNT || gm_op_multiplies(op->op);
 }
 

@@ -129,11 +129,21 @@ static void accumulate(struct walk *walk, gm_value value, gm_value gradient)
                                                    (gm_value[]){*sum, gradient}, NULL, 0, NULL);
 }
 
+static bool is_weights(struct gm_builder *builder, gm_value value)
+{
+    const struct gm_builder_value *values = gm_builder_values(builder);
+    if (values[value].is_input)
+        return true;
+    const struct gm_node *writer = &gm_builder_nodes(builder)[values[value].owner];
+    return gm_node_reshapes_weights(writer, &values[writer->inputs[0]].desc) &&
+           values[writer->inputs[0]].is_input;
+}
+
 /* Marks the nodes from `first` on as the gradients of `of`. */
 static void passes_set(struct gm_builder *builder, uint32_t first, const struct gm_node *of)
 {
     const bool linear = gm_node_takes_int8(of) && !gm_node_has_short_segments(of) &&
-                        gm_builder_values(builder)[of->inputs[1]].is_input;
+                        is_weights(builder, of->inputs[1]);
     for (uint32_t n = first; n < builder->nodes.count; n++)
         gm_builder_nodes(builder)[n].pass = linear ? GM_PASS_LINEAR_BACKWARD : GM_PASS_BACKWARD;
 }

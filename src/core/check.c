@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/text_view.h"
 #include "base/utf8.h"
+#include "core/ops/node_window.h"
 
 /* Control characters would let a name rewrite a terminal's line: below U+0020, U+007F, and U+0080
    to U+009F, which UTF-8 writes as C2 80 to C2 9F. */
@@ -140,6 +141,9 @@ static enum gm_status check_int8(const struct gm_program *program, const struct 
         if (gm_u64_max(gm_tensor_rows(x), gm_tensor_cols(x)) > UINT64_C(1) << 30)
             return gm_error_set(err, GM_LIMIT, "int8: a matrix has over 2^30 rows or columns");
     }
+    if (node->int8 && gm_op_convolves(node->op) && !gm_node_window_fits_int8(node, program->values))
+        return gm_error_set(
+            err, GM_LIMIT, "int8: a convolution has over 1,024 blocks in a window, or 2^30 in all");
     return GM_OK;
 }
 

@@ -80,12 +80,18 @@ enum { TRANS_A = 0, BATCHED = 2 }; /* attributes of matmul */
 bool gm_node_takes_int8(const struct gm_node *node)
 {
     return node->op == GM_OP_EXPERT_MATMUL ||
-           (node->op == GM_OP_MATMUL && node->attrs[BATCHED] == 0);
+           (node->op == GM_OP_MATMUL && node->attrs[BATCHED] == 0) ||
+           (gm_op_convolves(node->op) && node->attrs[GM_WINDOW_GROUPS] == 1);
 }
 
 bool gm_node_has_short_segments(const struct gm_node *node)
 {
-    return node->op == GM_OP_MATMUL && node->attrs[TRANS_A] != 0;
+    return node->op == GM_OP_CONV_GRAD_W || (node->op == GM_OP_MATMUL && node->attrs[TRANS_A] != 0);
+}
+
+bool gm_node_reshapes_weights(const struct gm_node *node, const struct gm_tensor_desc *from)
+{
+    return node->op == GM_OP_RESHAPE && node->dim_count != from->rank;
 }
 
 /* Returns the weights, stored either way round, by which the node multiplies rows, or NULL. A
@@ -93,28 +99,41 @@ bool gm_node_has_short_segments(const struct gm_node *node)
 static const struct gm_input *weights_of(const struct gm_program *program,
                                          const struct gm_node *node)
 {
-    if (!gm_node_takes_int8(node) || gm_node_has_short_segments(node) ||
-        node->inputs[1] >= program->input_count)
+    if (!gm_node_takes_int8(node) || gm_node_has_short_segments(node))
         return nullptr;
-    const struct gm_input *input = &program->inputs[node->inputs[1]];
-    return input->source == GM_SOURCE_TENSOR && !input->routes ? input : nullptr;
+    gm_value value = node->inputs[1];
+    if (value >= program->input_count && program->profile == GM_PROFILE_INT8_2) {
+        const struct gm_node *writer = gm_program_writer(program, value);
+        if (gm_node_reshapes_weights(writer, &program->values[writer->inputs[0]]))
+            value = writer->inputs[0];
+    }
+    const struct gm_input *input = value < program->input_count ? &program->inputs[value] : nullptr;
+    return input != nullptr && input->source == GM_SOURCE_TENSOR && !input->routes ? input
+                                                                                   : nullptr;
 }
 
-/* Quantizing the other operand of a thin matrix, such as an adapter's, takes what its codes
+/* Quantizing the other operand of thin weights, such as an adapter's, takes what their codes
    save. */
-static bool is_thin(const struct gm_tensor_desc *matrix)
+static bool gains_by_int8(const struct gm_program *program, const struct gm_node *node)
 {
-    return gm_u64_min(gm_tensor_rows(matrix), gm_tensor_cols(matrix)) <= 32;
+    enum { THIN = 32 };
+    const struct gm_tensor_desc *w =
+        &program->values[gm_node_has_short_segments(node) ? node->output_first : node->inputs[1]];
+    if (gm_op_convolves(node->op))
+        return gm_u64_min(w->dims[0], w->dims[1]) > THIN &&
+               gm_node_window_fits_int8(node, program->values);
+    return gm_u64_min(gm_tensor_rows(w), gm_tensor_cols(w)) > THIN;
 }
 
 static bool is_int8(const struct gm_program *program, const struct gm_node *node)
 {
     const struct gm_input *weights = weights_of(program, node);
     if (program->profile != GM_PROFILE_INT8_2)
-        return program->profile == GM_PROFILE_INT8 && weights != nullptr && weights->frozen;
+        return program->profile == GM_PROFILE_INT8 && weights != nullptr && weights->frozen &&
+               !gm_op_convolves(node->op);
     if (node->pass == GM_PASS_LINEAR_BACKWARD && gm_node_has_short_segments(node))
-        return !is_thin(&program->values[node->output_first]);
-    return weights != nullptr && !is_thin(&weights->desc) &&
+        return gains_by_int8(program, node);
+    return weights != nullptr && gains_by_int8(program, node) &&
            !(weights->f32_forward && node->pass == GM_PASS_FORWARD);
 }
 

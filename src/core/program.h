@@ -71,7 +71,7 @@ struct gm_node {
     uint32_t dim_count;
     uint8_t commit; /* bit j: output j's root is in the trace */
     uint8_t tc;     /* how its products add up (kernels/num/products.h): by the program's profile */
-    bool int8;      /* a matmul by the rule of kernels/num/int8.h; int8/2 encodes it */
+    bool int8;      /* a product by the rule of kernels/num/int8.h; int8/2 encodes it */
     enum gm_pass pass;
     uint64_t attrs[GM_OP_ATTRS_MAX];
     uint64_t dims[GM_RANK_MAX];
@@ -98,6 +98,9 @@ void gm_program_free(struct gm_program *program); /* NULL is allowed */
 void gm_program_profile_set(struct gm_program *program, enum gm_profile profile);
 /* The node that writes a value, which is no input. */
 const struct gm_node *gm_program_writer(const struct gm_program *program, gm_value value);
+/* Whether int8/2 takes the node's result for weights, if its operand `from` is an input. A kernel
+   of one pixel becomes a matrix in this way. A reshape that keeps the rank hides a constant. */
+bool gm_node_reshapes_weights(const struct gm_node *node, const struct gm_tensor_desc *from);
 /* Whether the node is a product that can be `int8`. */
 bool gm_node_takes_int8(const struct gm_node *node);
 /* Whether an `int8` node has segments of 1,024 terms, as a weight's gradient does, and not of 1,024

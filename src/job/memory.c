@@ -1,6 +1,7 @@
 #include "job/memory.h"
 
 #include "base/mem.h"
+#include "core/ops/node_window.h"
 #include "core/plan_derive.h"
 #include "kernels/num/int8.h"
 
@@ -63,15 +64,37 @@ static uint64_t f32_conversion_bytes(const struct gm_tensor_desc *b, const struc
 }
 
 /* Returns the scratch memory of an int8 matmul: the quantized left operand, and one of at most
-   nine quantized slices of the weights. A CPU may keep running totals of the result instead. */
-static uint64_t int8_scratch_bytes(const struct gm_tensor_desc *b, const struct gm_tensor_desc *y,
-                                   bool short_segments, uint64_t slice_bytes)
+   nine quantized slices of the right one. A GPU may keep each short segment's sums, and a CPU the
+   running totals of long ones. */
+static uint64_t int8_scratch_bytes(uint64_t m, uint64_t n, uint64_t terms, bool short_segments,
+                                   uint64_t slice_bytes)
 {
-    const uint64_t n = gm_tensor_cols(y), blocks = (gm_tensor_count(b) / n - 1) / GM_INT8_BLOCK + 1;
+    const uint64_t blocks = gm_u64_divide_up(terms, GM_INT8_BLOCK);
     const uint64_t line_bytes = 4 * gm_int8_scales_at(1, blocks, blocks);
     const uint64_t columns = gm_u64_max(slice_bytes / line_bytes, n / 9) + SLICE_COLUMNS_MIN;
-    return (gm_tensor_rows(y) + gm_u64_min(columns, n)) * line_bytes +
-           (!short_segments && blocks > GM_DOT_SEGMENT ? gm_tensor_size_bytes(y) : 0);
+    const uint64_t segments = gm_u64_divide_up(terms, GM_DOT_SEGMENT);
+    const bool may_split = segments > 1 && m * n <= GM_INT8_SPLIT_RESULTS_MAX;
+    return (m + gm_u64_min(columns, n)) * line_bytes +
+           (short_segments ? gm_u64_min(may_split ? 4 * m * n * segments : 0, slice_bytes)
+                           : (blocks > GM_DOT_SEGMENT ? 4 * m * n : 0));
+}
+
+/* Returns the GPU scratch memory of a convolution with the channels last. In int8 it has the
+   quantized image and weights, and two words for each block of a window. */
+static uint64_t convolution_bytes(const struct gm_tensor_desc *values, const struct gm_node *node,
+                                  uint64_t slice_bytes)
+{
+    const struct gm_tensor_desc *a = &values[node->inputs[0]], *b = &values[node->inputs[1]];
+    const struct gm_tensor_desc *y = &values[node->output_first];
+    if (node->op == GM_OP_CONV_GRAD_W && node->int8)
+        return int8_scratch_bytes(y->dims[0], gm_tensor_count(y) / y->dims[0], gm_tensor_rows(b),
+                                  true, slice_bytes);
+    if (node->op == GM_OP_CONV_GRAD_W)
+        return gm_u64_divide_up(gm_tensor_rows(b), GM_DOT_SEGMENT) * gm_tensor_size_bytes(y);
+    const uint64_t blocks = node->int8 ? gm_u64_divide_up(gm_tensor_cols(a), GM_INT8_BLOCK) : 0;
+    const uint64_t taps = b->dims[2] * b->dims[3];
+    return 4 * gm_int8_scales_at(gm_tensor_rows(a) + taps * gm_tensor_cols(y), blocks, blocks) +
+           8 * gm_tensor_rows(y) * taps * blocks;
 }
 
 /* Returns the GPU scratch memory of a matmul, which holds partial sums, weights converted to f32,
@@ -85,7 +108,8 @@ static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct 
     const uint64_t cuts = (weights / gm_tensor_cols(y) - 1) / GM_DOT_SEGMENT;
     const uint64_t sums_bytes = cuts == 0 ? 0 : (cuts + 1) * gm_tensor_size_bytes(y);
     if (matmul->int8)
-        return int8_scratch_bytes(b, y, gm_node_has_short_segments(matmul), slice_bytes);
+        return int8_scratch_bytes(gm_tensor_rows(y), gm_tensor_cols(y), weights / gm_tensor_cols(y),
+                                  gm_node_has_short_segments(matmul), slice_bytes);
     uint64_t bytes = f32_conversion_bytes(b, y, slice_bytes);
     if (matmul->tc != 0) {
         const bool whole =
@@ -115,6 +139,9 @@ static uint64_t plan_bytes_with_scratch(const struct gm_plan *plan)
         if (program->nodes[n].op == GM_OP_MATMUL)
             most =
                 gm_u64_max(most, scratch_bytes(program->values, &program->nodes[n], slice_bytes));
+        if (gm_op_convolves(program->nodes[n].op))
+            most = gm_u64_max(most,
+                              convolution_bytes(program->values, &program->nodes[n], slice_bytes));
         if (program->nodes[n].op == GM_OP_EXPERT_MATMUL)
             most = gm_u64_max(most, experts_bytes(program->values, &program->nodes[n]));
     }

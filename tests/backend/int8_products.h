@@ -7,7 +7,8 @@
 
 /* Checks every weight type, transposed or not, at sizes that leave partial tiles. */
 void int8_products_check(struct gm_device *device);
-/* Checks weights' gradients under int8/2, with one and with several segments. */
+/* Checks what int8/2 adds: weights' gradients, with one and with several segments, and the three
+   passes of convolutions. */
 void int8_gradients_check(struct gm_device *device);
 /* Checks a matmul whose K is too long for one summation segment, as in the gradient of a large
    vocabulary. */

@@ -122,6 +122,52 @@ Test(int8, version_2_covers_all_three_matmuls_of_a_layer_and_its_program_says_wh
     gm_program_free(program);
 }
 
+/* Returns the marks of a convolution's three passes, or of a matmul's by a kernel of one pixel. */
+static const char *layer_marks(enum gm_profile profile, uint64_t channels, uint64_t groups,
+                               uint64_t kernel, enum gm_source source)
+{
+    static char marks[4];
+    struct gm_builder *b = gm_builder_new();
+    struct gm_program *program;
+    const uint64_t image[] = {1, kernel, kernel, channels};
+    const uint64_t weights[] = {66, channels / groups, kernel, kernel};
+    const gm_value in[] = {
+        gm_builder_input(b, GM_SOURCE_TENSOR, "x", gm_tensor_desc_make(GM_DTYPE_F32, 4, image)),
+        gm_builder_input(b, source, "w", gm_tensor_desc_make(GM_DTYPE_F32, 4, weights))};
+    const gm_value flat[] = {
+        in[0],
+        kernel == 1 ? gm_builder_node(b, GM_OP_RESHAPE, 1, in + 1, NULL, 2, weights) : in[1]};
+    const gm_value y =
+        kernel == 1 ? gm_builder_node(b, GM_OP_MATMUL, 2, flat, (uint64_t[]){0, 1, 0}, 0, NULL)
+                    : gm_builder_node(b, GM_OP_CONV, 2, in, (uint64_t[]){1, 1, 0, 0, 1, 1, groups},
+                                      0, NULL);
+    gm_value gradients[2];
+    gm_autodiff(b, gm_builder_node(b, GM_OP_SUM, 1, &y, NULL, 0, NULL), 2, in, gradients);
+    gm_builder_output(b, "dx", gradients[0]);
+    gm_builder_output(b, "dw", gradients[1]);
+    gm_builder_output(b, "y", y);
+    cr_assert_eq(gm_builder_finish(b, &program, NULL), GM_OK);
+    gm_program_profile_set(program, profile);
+    memset(marks, 0, sizeof marks);
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        if (gm_op_multiplies(program->nodes[n].op))
+            marks[strlen(marks)] = program->nodes[n].int8 ? '8' : '-';
+    }
+    gm_program_free(program);
+    return marks;
+}
+
+Test(int8, version_2_covers_dense_convolutions_of_many_channels)
+{
+    cr_expect_str_eq(layer_marks(GM_PROFILE_INT8_2, 33, 1, 3, GM_SOURCE_TENSOR), "888");
+    cr_expect_str_eq(layer_marks(GM_PROFILE_INT8_2, 33, 1, 1, GM_SOURCE_TENSOR), "888");
+    cr_expect_str_eq(layer_marks(GM_PROFILE_INT8_2, 32, 1, 3, GM_SOURCE_TENSOR), "---");
+    cr_expect_str_eq(layer_marks(GM_PROFILE_INT8_2, 66, 2, 3, GM_SOURCE_TENSOR), "---");
+    cr_expect_str_eq(layer_marks(GM_PROFILE_INT8_2, 33, 1, 33, GM_SOURCE_TENSOR), "---");
+    cr_expect_str_eq(layer_marks(GM_PROFILE_INT8, 33, 1, 3, GM_SOURCE_FROZEN), "---");
+    cr_expect_str_eq(layer_marks(GM_PROFILE_INT8, 33, 1, 1, GM_SOURCE_FROZEN), "---");
+}
+
 Test(int8, a_program_may_mark_nothing_but_its_products)
 {
     struct gm_program *program = layers_program(), *decoded;

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "backend/lower/lower_rules.h"
+#include "backend/lower/lower_int8.h"
 #include "core/plan.h"
 #include "kernels/num/dot.h"
 #include "kernels/num/quant.h"
@@ -132,6 +132,9 @@ void gm_lower(const struct gm_node *node, const struct gm_tensor_desc *values,
     struct gm_lowering l;
     gm_lowering_init(&l, node, values, out);
     assert(RULES[node->op] != NULL);
+    if (node->int8 && node->op != GM_OP_EXPERT_MATMUL &&
+        gm_lower_int8(&(struct gm_tuning){.kind = GM_TUNING_PLAIN}, &l))
+        return;
     RULES[node->op](&l);
     for (uint32_t i = 0; node->tc != 0 && i < out->launch_count; i++) {
         l.open = &out->launches[i];

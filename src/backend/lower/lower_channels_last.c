@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "core/ops/node_window.h"
 
-static void window_append(struct gm_lowering *l)
+void gm_lower_window(struct gm_lowering *l)
 {
     const struct gm_window s = gm_node_window(l->node, l->inputs[0], l->inputs[1], l->outputs);
     const uint32_t numbers[] = {s.h,     s.w,     s.c,          s.oh,         s.ow,
@@ -23,7 +23,7 @@ static void pixels_launch(struct gm_lowering *l, enum gm_kernel kernel)
         gm_lower_in(l, i < l->node->input_count ? i : 0);
     for (uint32_t j = 0; j < desc->output_count; j++)
         gm_lower_out(l, j);
-    window_append(l);
+    gm_lower_window(l);
 }
 
 void gm_lower_conv(struct gm_lowering *l)
@@ -48,7 +48,7 @@ void gm_lower_conv_grad_w(struct gm_lowering *l)
     gm_lower_in(l, 0);
     gm_lower_in(l, 1);
     gm_lower_scratch(l, part);
-    window_append(l);
+    gm_lower_window(l);
     gm_lower_u64(l, positions);
     gm_lower_u32(l, l->node->tc);
     gm_lower_totals(l, part, segments, count, 0);
@@ -103,7 +103,7 @@ bool gm_lower_gpu_conv(const struct gm_tuning *, struct gm_lowering *l)
         gm_lower_scratch(l, scratch);
     else
         gm_lower_out(l, 0);
-    window_append(l);
+    gm_lower_window(l);
     gm_lower_u32(l, (uint32_t)samples);
     gm_lower_u32(l, back         ? GM_WINDOW_GRAD_X
                     : of_weights ? GM_WINDOW_GRAD_W

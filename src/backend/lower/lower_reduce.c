@@ -1,4 +1,3 @@
-#include "backend/lower/lower_int8.h"
 #include "backend/lower/lower_rules.h"
 
 static struct gm_lower_operand operand(uint64_t rows, uint64_t cols, bool transposed)
@@ -35,8 +34,6 @@ void gm_lower_matmul(struct gm_lowering *l)
 {
     struct gm_lower_product p = gm_lower_product(l);
     uint64_t n = p.n;
-    if (l->node->int8 && gm_lower_int8(&(struct gm_tuning){.kind = GM_TUNING_PLAIN}, l))
-        return;
     gm_lower_launch(l, GM_KERNEL_matmul, n, gm_tensor_rows(&l->outputs[0]));
     gm_lower_in(l, 0);
     gm_lower_in(l, 1);

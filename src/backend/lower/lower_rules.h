@@ -91,6 +91,9 @@ void gm_lower_conv_bias(struct gm_lowering *l);
 /* Output `output`, all +0 bits. */
 void gm_lower_zero(struct gm_lowering *l, uint32_t output);
 
+/* Appends the arguments for GM_WINDOW_PARAMS (kernels/num/window.h). */
+void gm_lower_window(struct gm_lowering *l);
+
 /* `image` is the side that is pooled, `windows` the pooled one. */
 void gm_lower_pool_shape(struct gm_lowering *l, const struct gm_tensor_desc *image,
                          const struct gm_tensor_desc *windows);

@@ -50,7 +50,7 @@ void gm_lower_tuned(const struct gm_tuning *tuning, const struct gm_node *node,
 {
     const bool plain = node->tc != 0 && node->tc != tuning->tensor;
     tuned_rule *rule = plain ? NULL : rule_of(tuning, node->op);
-    if (node->int8 && node->op == GM_OP_MATMUL)
+    if (node->int8 && node->op != GM_OP_EXPERT_MATMUL)
         rule = gm_lower_int8;
     else if (gm_lower_is_matvec(tuning, node, values))
         rule = gm_lower_matvec;

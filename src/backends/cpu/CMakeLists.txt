@@ -53,7 +53,7 @@ gm_per_level(GM_CPU_INT8_OBJECTS NAME gm_cpu_int8 LEVELS ${GM_CPU_LEVELS} ${GM_C
   DEPENDS gm_backend gm_cpu_gemm gm_kernels)
 
 gm_library(NAME gm_cpu FOLDER backends/cpu
-  SOURCES buffer.c cpu.c finite.c fuse.c int8.c launch.c prepared.c selftest.c trace.c
+  SOURCES buffer.c cpu.c finite.c fuse.c int8.c int8_conv.c launch.c prepared.c selftest.c trace.c
     level/levels.c
     ${GM_CPU_LEVEL_OBJECTS} ${GM_CPU_INT8_OBJECTS}
   DEPENDS gm_backend gm_cpu_gemm gm_kernels gm_trust)

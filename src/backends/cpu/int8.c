@@ -26,7 +26,7 @@ static_assert((int)LINES <= (int)GM_GEMM_PANEL_MAX, "operands gather that many l
 
 struct job {
     const struct gm_int8_kernels *kernels;
-    gm_gemm_pack *pack;
+    const struct gm_gemm_level *level;
     const struct gm_gemm *gemm;
     bool owns_rows; /* whether B is the shared operand, rather than A */
     size_t shared_lines, own_lines;
@@ -83,9 +83,29 @@ static struct gm_int8_panel *panel_at(const struct job *job, uint8_t *area, size
     return (void *)(area + (index * job->block_count + block) * job->kernels->panel_bytes);
 }
 
-static bool block_is_half_padding(const struct job *job, size_t block)
+void gm_int8_panel_make(const struct gm_int8_kernels *kernels, const struct gm_gemm_level *level,
+                        struct gm_int8_block block, struct gm_int8_panel *out)
 {
-    return job->gemm->k - (job->block_first + block) * GM_INT8_BLOCK <= GM_INT8_BLOCK / 2;
+    const struct gm_gemm_operand *from = block.from;
+    const size_t line_stride = block.left ? from->row_stride : from->col_stride;
+    const size_t k_stride = block.left ? from->col_stride : from->row_stride;
+    const size_t lines = gm_size_min(block.line_count, LINES);
+    const size_t terms = gm_size_min(block.k_count, GM_INT8_BLOCK);
+    alignas(64) float x[GM_INT8_BLOCK][LINES];
+    const size_t clear = lines < LINES ? 0 : terms;
+    memset(x + clear, 0, (GM_INT8_BLOCK - clear) * sizeof *x);
+    if (from->gather != NULL)
+        from->gather(from->gather_ctx, *x, LINES, block.line_first, lines, block.k_first, terms);
+    else
+        level->pack(*x, LINES,
+                    from->data + block.line_first * line_stride + block.k_first * k_stride,
+                    line_stride, k_stride, lines, terms);
+    kernels->quantize(x, block.left, gm_int8_is_half(terms), out);
+}
+
+static size_t terms_from(const struct job *job, size_t block)
+{
+    return job->gemm->k - (job->block_first + block) * GM_INT8_BLOCK;
 }
 
 /* Quantizes one block of the current pass, for up to 32 rows of A (if `left`) or columns of B,
@@ -94,21 +114,11 @@ static void quantize(const struct job *job, bool left, size_t first, size_t bloc
                      struct gm_int8_panel *out)
 {
     const struct gm_gemm *gemm = job->gemm;
-    const struct gm_gemm_operand *from = left ? &gemm->a : &gemm->b;
-    const size_t line_stride = left ? from->row_stride : from->col_stride;
-    const size_t k_stride = left ? from->col_stride : from->row_stride;
-    const size_t k = (job->block_first + block) * GM_INT8_BLOCK;
-    const size_t lines = gm_size_min((left ? gemm->m : gemm->n) - first, LINES);
-    const size_t terms = gm_size_min(gemm->k - k, GM_INT8_BLOCK);
-    alignas(64) float x[GM_INT8_BLOCK][LINES];
-    const size_t clear = lines < LINES ? 0 : terms;
-    memset(x + clear, 0, (GM_INT8_BLOCK - clear) * sizeof *x);
-    if (from->gather != NULL)
-        from->gather(from->gather_ctx, *x, LINES, first, lines, k, terms);
-    else
-        job->pack(*x, LINES, from->data + first * line_stride + k * k_stride, line_stride, k_stride,
-                  lines, terms);
-    job->kernels->quantize(x, left, block_is_half_padding(job, block), out);
+    const size_t lines = (left ? gemm->m : gemm->n) - first, terms = terms_from(job, block);
+    gm_int8_panel_make(job->kernels, job->level,
+                       (struct gm_int8_block){left ? &gemm->a : &gemm->b, left, first, lines,
+                                              gemm->k - terms, terms},
+                       out);
 }
 
 static void shared_quantize(void *ctx, size_t index, size_t thread_index)
@@ -195,7 +205,7 @@ static void tile_run(const struct job *job, size_t row, void *a, size_t col, voi
         if (gemm->addend != NULL)
             tile_rows_prefetch(gemm, gemm->addend, row + block * ahead, ahead, col);
         job->kernels->multiply(panel_at(job, a, 0, block), panel_at(job, b, 0, block),
-                               block_is_half_padding(job, block), is_first ? ZEROS : *chains,
+                               gm_int8_is_half(terms_from(job, block)), is_first ? ZEROS : *chains,
                                is_first ? 0 : LINES, chains);
     }
     if (ends)
@@ -309,7 +319,7 @@ void gm_int8_run(const struct gm_int8_kernels *kernels, const struct gm_gemm_lev
     if ((double)gemm->m * (double)gemm->n * (double)gemm->k <= SERIAL_WORK_MAX)
         pool = NULL;
     const size_t threads = gm_pool_thread_count(pool);
-    job.pack = level->pack;
+    job.level = level;
     job.shared_area = workspace;
     job.own_areas = job.shared_area + shared_area_bytes(&job);
     job.totals =

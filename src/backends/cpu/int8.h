@@ -20,6 +20,14 @@ struct gm_int8_panel {
     uint32_t words[][GM_INT8_LINES];
 };
 
+/* One line of a panel is given by the address of its scale. */
+typedef const unsigned char *gm_int8_line;
+
+static inline gm_int8_line gm_int8_line_of(const struct gm_int8_panel *panel, size_t line)
+{
+    return (gm_int8_line)panel + line * sizeof *panel->scales;
+}
+
 /* The kernels of one instruction set (int8_kernels.c). `half` means that the second half of a block
    is padding. The Hadamard transform then makes both halves equal, so only one is multiplied. */
 struct gm_int8_kernels {
@@ -33,6 +41,10 @@ struct gm_int8_kernels {
     void (*multiply)(const struct gm_int8_panel *a, const struct gm_int8_panel *b, bool half,
                      const float *from, size_t from_stride,
                      float chains[GM_INT8_LINES][GM_INT8_LINES]);
+    /* Does the same for rows of A that lie in any panels, as the pixels of a convolution do. */
+    void (*multiply_lines)(const gm_int8_line a[GM_INT8_LINES], const struct gm_int8_panel *b,
+                           bool half, const float *from, size_t from_stride,
+                           float chains[GM_INT8_LINES][GM_INT8_LINES]);
     /* Stores x + chains in `to`, with the canonical bits for any NaN. `to` may be either of them.
        The strides are those of the rows, in floats. */
     void (*add)(float *to, size_t to_stride, float chains[GM_INT8_LINES][GM_INT8_LINES],
@@ -41,6 +53,22 @@ struct gm_int8_kernels {
 
 /* Returns the fastest kernels that this CPU supports within the SIMD level `level`. */
 const struct gm_int8_kernels *gm_int8_kernels_get(enum gm_cpu_level level);
+
+/* A part of an operand, which has rows of A if it is `left` and otherwise columns of B. Only the
+   first 32 lines and 128 terms are used. */
+struct gm_int8_block {
+    const struct gm_gemm_operand *from;
+    bool left;
+    size_t line_first, line_count, k_first, k_count;
+};
+
+static inline bool gm_int8_is_half(size_t terms)
+{
+    return terms <= GM_INT8_BLOCK / 2;
+}
+
+void gm_int8_panel_make(const struct gm_int8_kernels *kernels, const struct gm_gemm_level *level,
+                        struct gm_int8_block block, struct gm_int8_panel *out);
 
 size_t gm_int8_workspace_bytes(const struct gm_int8_kernels *kernels, size_t thread_count,
                                const struct gm_gemm *gemm, bool short_segments);

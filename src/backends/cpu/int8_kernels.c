@@ -101,13 +101,27 @@ static GM_INLINE uintptr_t prefetch_start(const struct gm_int8_panel *a,
     return (uintptr_t)(quarter < 2 ? a : b) + PANEL_BYTES + quarter % 2 * (PANEL_BYTES / 2);
 }
 
+/* The left operand is a panel, or if that is NULL, lines of any panels. */
+struct left {
+    const struct gm_int8_panel *panel;
+    const gm_int8_line *lines;
+};
+
+/* Reads the word of a line that lies `offset` bytes into its panel. */
+static GM_INLINE uint32_t left_word(struct left a, size_t row, size_t offset)
+{
+    uint32_t word;
+    memcpy(&word, (a.panel != NULL ? gm_int8_line_of(a.panel, row) : a.lines[row]) + offset,
+           sizeof word);
+    return word;
+}
+
 /* Multiplies `rows` rows of a by COLUMNS columns of b, in integers. */
-static GM_INLINE void tile_sums_compute(const struct gm_int8_panel *a, size_t row,
-                                        const size_t rows, const struct gm_int8_panel *b,
-                                        size_t col, size_t words,
+static GM_INLINE void tile_sums_compute(struct left a, size_t row, const size_t rows,
+                                        const struct gm_int8_panel *b, size_t col, size_t words,
                                         gm_codes_sums sums[GM_DOT_ROWS][GM_DOT_VECTORS])
 {
-    const uintptr_t ahead = prefetch_start(a, b, row);
+    const uintptr_t ahead = prefetch_start(a.panel != NULL ? a.panel : b, b, row);
     GM_UNROLL
     for (size_t e = 0; e < rows * GM_DOT_VECTORS; e++)
         memcpy(&sums[e / GM_DOT_VECTORS][e % GM_DOT_VECTORS],
@@ -120,7 +134,9 @@ static GM_INLINE void tile_sums_compute(const struct gm_int8_panel *a, size_t ro
             memcpy(&right[v], b->words[word] + col + v * GM_DOT_LANES, sizeof *right);
         GM_UNROLL
         for (size_t i = 0; i < rows; i++) {
-            const gm_codes_words left = (gm_codes_words){0} + (int32_t)a->words[word][row + i];
+            const gm_codes_words left =
+                (gm_codes_words){0} +
+                (int32_t)left_word(a, row + i, sizeof *b + word * sizeof *b->words);
             GM_UNROLL
             for (size_t v = 0; v < GM_DOT_VECTORS; v++)
                 sums[i][v] = gm_codes_dot(sums[i][v], left, right[v]);
@@ -130,7 +146,7 @@ static GM_INLINE void tile_sums_compute(const struct gm_int8_panel *a, size_t ro
 
 /* Multiplies one tile, and applies gm_int8_term to its sums while they are in registers. The rule
    is spelled out in vectors, because compilers would otherwise apply it lane by lane. */
-static GM_INLINE void tile_multiply(const struct gm_int8_panel *a, size_t row, const size_t rows,
+static GM_INLINE void tile_multiply(struct left a, size_t row, const size_t rows,
                                     const struct gm_int8_panel *b, size_t col, bool half,
                                     const float *from, size_t from_stride,
                                     float chains[LINES][LINES])
@@ -149,13 +165,13 @@ static GM_INLINE void tile_multiply(const struct gm_int8_panel *a, size_t row, c
             exact += exact;
         memcpy(&b_scales, b->scales + j, sizeof b_scales);
         memcpy(&chain, from + i * from_stride + j, sizeof chain);
-        chain = gm_codes_fma(exact, a->scales[i] * b_scales, chain);
+        chain = gm_codes_fma(exact, gm_bits_f32(left_word(a, i, 0)) * b_scales, chain);
         memcpy(chains[i] + j, &chain, sizeof chain);
     }
 }
 
-static void panels_multiply(const struct gm_int8_panel *a, const struct gm_int8_panel *b, bool half,
-                            const float *from, size_t from_stride, float chains[LINES][LINES])
+static GM_INLINE void multiply(struct left a, const struct gm_int8_panel *b, bool half,
+                               const float *from, size_t from_stride, float chains[LINES][LINES])
 {
     /* Six does not divide 32, so the last eight rows use tiles of four. */
     enum { WHOLE = GM_DOT_ROWS == 6 ? 24 : LINES };
@@ -165,6 +181,20 @@ static void panels_multiply(const struct gm_int8_panel *a, const struct gm_int8_
         for (size_t row = WHOLE; row < LINES; row += 4)
             tile_multiply(a, row, 4, b, col, half, from, from_stride, chains);
     }
+}
+
+static __attribute__((nonnull)) void panels_multiply(const struct gm_int8_panel *a,
+                                                     const struct gm_int8_panel *b, bool half,
+                                                     const float *from, size_t from_stride,
+                                                     float chains[LINES][LINES])
+{
+    multiply((struct left){.panel = a}, b, half, from, from_stride, chains);
+}
+
+static void lines_multiply(const gm_int8_line a[LINES], const struct gm_int8_panel *b, bool half,
+                           const float *from, size_t from_stride, float chains[LINES][LINES])
+{
+    multiply((struct left){.lines = a}, b, half, from, from_stride, chains);
 }
 
 static GM_INLINE void rows_add(float *to, size_t to_stride, float chains[LINES][LINES],
@@ -187,4 +217,4 @@ static void chains_add(float *to, size_t to_stride, float chains[LINES][LINES], 
 }
 
 const struct gm_int8_kernels GM_LEVEL(gm_int8_kernels) = {PANEL_BYTES, quantize, panels_multiply,
-                                                          chains_add};
+                                                          lines_multiply, chains_add};

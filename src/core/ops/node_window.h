@@ -14,6 +14,9 @@ enum {
     GM_WINDOW_GROUPS = 6,
 };
 
+/* Whether the operation is one of the three passes of a convolution with the channels last. */
+bool gm_op_convolves(enum gm_op op);
+
 /* `first` and `second` are the node's first two inputs, of which max_pool has only one. Pooling has
    a group for each channel. */
 struct gm_window gm_node_window(const struct gm_node *node, const struct gm_tensor_desc *first,
@@ -23,5 +26,8 @@ struct gm_window gm_node_window(const struct gm_node *node, const struct gm_tens
 /* Whether the node is a convolution with several groups of one input channel each. Tensor cores
    could not help with it, so it is f32 under every profile. */
 bool gm_node_is_depthwise(const struct gm_node *node, const struct gm_tensor_desc *values);
+/* Whether a convolution's windows have at most one segment of int8 blocks each, and so few in all
+   that kernels can count them in 32 bits. */
+bool gm_node_window_fits_int8(const struct gm_node *node, const struct gm_tensor_desc *values);
 
 #endif

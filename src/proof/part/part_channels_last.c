@@ -1,9 +1,14 @@
 /* These rules recompute a region of a convolution or a pooling with the channels last. The small
    call has the samples that hold wanted pixels, at their full size, since coordinates tell what is
    padding. It is given only the pixels that the wanted ones read. */
+#include <string.h>
+
+#include "base/mem.h"
 #include "core/ops/node_window.h"
 #include "kernels/num/bits.h"
+#include "kernels/num/int8.h"
 #include "kernels/num/products.h"
+#include "proof/kernels.h"
 #include "proof/stages.h"
 
 /* With more kernel rows, runs of pixels for two inputs would be too many operands. */
@@ -135,6 +140,59 @@ static void weights_take(struct gm_part *part, struct span outs, struct span ins
         gm_part_shape(part, 1, 4, (uint64_t[]){outs.count, ins.count, dims[2], dims[3]});
 }
 
+enum { BAND_ROWS = 16 };
+
+/* Copies a block of channels, from `first` on, of what `count` wanted pixels from `row` on read
+   through a tap. Taps without a pixel read zeros. */
+static void band_gather(const struct gm_part *part, const float *image, uint64_t row,
+                        uint64_t count, uint32_t tap, struct span channels, float *band)
+{
+    const struct gm_window s = window_of(part);
+    const bool back = part->node->op == GM_OP_CONV_GRAD_X;
+    for (uint64_t i = 0; i < count; i++) {
+        const struct gm_window_place at =
+            gm_window_place_of(part->at_row + row + i, back ? s.h : s.oh, back ? s.w : s.ow);
+        const int64_t pixel =
+            (back ? gm_window_position : gm_window_pixel)(s, at, tap / s.kw, tap % s.kw);
+        for (uint64_t k = 0; k < channels.count; k++)
+            band[i * GM_INT8_BLOCK + k] =
+                pixel < 0 ? 0 : image[(uint64_t)pixel * (back ? s.o : s.c) + channels.first + k];
+    }
+}
+
+/* The plain kernels would quantize the whole samples, so the wanted pixels are computed here. */
+static void int8_compute(const struct gm_part *part, void *const *slots, void *out)
+{
+    const struct gm_window s = window_of(part);
+    const struct gm_region *w = &part->wanted;
+    const bool back = part->node->op == GM_OP_CONV_GRAD_X;
+    const uint64_t taps = (uint64_t)s.kh * s.kw, channels = back ? s.o : s.c;
+    const uint64_t each = gm_u64_divide_up(channels, GM_INT8_BLOCK);
+    float band[BAND_ROWS * GM_INT8_BLOCK], *y = out;
+    struct gm_proof_chains chains = {.a = band,
+                                     .cols = w->col_count,
+                                     .a_row = GM_INT8_BLOCK,
+                                     .a_term = 1,
+                                     .b_term = back ? w->col_count * taps : taps,
+                                     .b_col = back ? taps : channels * taps,
+                                     .int8 = true};
+    memset(y, 0, gm_region_count(w) * sizeof *y);
+    for (uint64_t row = 0; row < w->row_count; row += BAND_ROWS) {
+        chains.rows = gm_u64_min(w->row_count - row, BAND_ROWS);
+        for (uint64_t block = 0; block < taps * each; block++) {
+            const uint64_t first = block % each * GM_INT8_BLOCK;
+            chains.terms = gm_u64_min(channels - first, GM_INT8_BLOCK);
+            chains.b = (const float *)slots[1] + first * chains.b_term + block / each;
+            band_gather(part, slots[0], row, chains.rows, (uint32_t)(block / each),
+                        (struct span){first, chains.terms}, band);
+            gm_proof_chains_run(&chains, y + row * w->col_count);
+        }
+    }
+    const float *bias = part->node->input_count == 3 ? slots[2] : NULL;
+    for (uint64_t at = 0; at < gm_region_count(w); at++)
+        y[at] = gm_f32_canonical(0.0f + y[at] + (bias != NULL ? bias[at % w->col_count] : 0.0f));
+}
+
 void gm_part_conv(struct gm_part *part)
 {
     const struct gm_window s = window_of(part);
@@ -149,6 +207,7 @@ void gm_part_conv(struct gm_part *part)
     else if (part->node->input_count == 3)
         gm_part_operand(part, 2, gm_part_cols(1, outs.first, outs.count), 0, outs.first);
     pixels_run(part, &p, cropped, ins.count * s.kh * s.kw);
+    part->compute = part->node->int8 ? int8_compute : NULL;
 }
 
 void gm_part_conv_grad_x(struct gm_part *part)
@@ -162,6 +221,7 @@ void gm_part_conv_grad_x(struct gm_part *part)
     pixels_take(part, &p, 0, outs, false);
     weights_take(part, outs, cropped ? ins : (struct span){0, s.c / s.groups}, cropped);
     pixels_run(part, &p, cropped, (uint64_t)s.o / s.groups * s.kh * s.kw);
+    part->compute = part->node->int8 ? int8_compute : NULL;
 }
 
 void gm_part_max_pool(struct gm_part *part)
@@ -204,6 +264,21 @@ static struct terms terms_of(const struct gm_part *part, struct gm_window s)
     return t;
 }
 
+static void int8_block_add(struct gm_dot *dot, uint64_t k, const float *dy, uint64_t dy_step,
+                           const float *x, uint64_t count)
+{
+    const struct gm_proof_chains chains = {.a = dy,
+                                           .b = x,
+                                           .rows = 1,
+                                           .cols = 1,
+                                           .terms = count,
+                                           .a_term = dy_step,
+                                           .b_term = 1,
+                                           .int8 = true};
+    gm_dot_reach(dot, k);
+    gm_proof_chains_run(&chains, &dot->chain);
+}
+
 /* Adds the terms of wanted weight `at` to a sum. */
 static void terms_add(const struct gm_part *part, void *const *slots, uint64_t at,
                       struct gm_products *sum)
@@ -216,13 +291,18 @@ static void terms_add(const struct gm_part *part, void *const *slots, uint64_t a
     const uint64_t in = out / (s.o / s.groups) * channels + row / s.kh % channels;
     const float *x = (const float *)slots[0] + (in - t.ins.first);
     const float *dy = (const float *)slots[1] + (out - t.outs.first);
+    float block[GM_INT8_BLOCK];
     for (uint64_t k = 0; k < t.positions.count; k++) {
         const int64_t pixel =
             gm_window_pixel(s, gm_window_place_of(t.positions.first + k, s.oh, s.ow),
                             (uint32_t)(row % s.kh), (uint32_t)(w->col_first + at % w->col_count));
-        gm_products_term(sum, k,
-                         pixel < 0 ? 0.0f : x[((uint64_t)pixel - t.pixels.first) * t.ins.count],
-                         dy[k * t.outs.count], part->node->tc);
+        const uint64_t i = k % GM_INT8_BLOCK;
+        block[i] = pixel < 0 ? 0.0f : x[((uint64_t)pixel - t.pixels.first) * t.ins.count];
+        if (!part->node->int8)
+            gm_products_term(sum, k, block[i], dy[k * t.outs.count], part->node->tc);
+        else if (i + 1 == GM_INT8_BLOCK || k + 1 == t.positions.count)
+            int8_block_add(&sum->dot, k - i, dy + (k - i) * t.outs.count, t.outs.count, block,
+                           i + 1);
     }
 }
 

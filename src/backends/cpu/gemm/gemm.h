@@ -38,6 +38,8 @@ struct gm_gemm_operand {
     size_t col_stride;
     gm_gemm_gather *gather;
     const void *gather_ctx;
+    /* The rule of a left operand writes target[i * target_stride + k] instead, and nothing more. */
+    bool by_rows;
     /* Some terms do not exist. Levels that add as tensor cores do find GM_TC_ABSENT_BITS there; for
        all others they are zeros. */
     bool masked;

@@ -95,6 +95,16 @@ void gm_gemm_pack_right(struct gm_gemm_job *job, struct gm_pool *pool)
         gm_pool_run(pool, gm_size_divide_up(job->column_count, job->tile_width), pack_panel, job);
 }
 
+/* Returns the distance between the rows of a left panel that is gathered by rows. They take the
+   panel's spare room, so that they do not all meet in one set of the cache. */
+static size_t gathered_row_stride(const struct gm_gemm_job *job)
+{
+    enum { LINE = 16 };
+    const size_t padded = gm_size_round_up(job->k_count, 2 * LINE) + LINE;
+    const bool fits = padded * job->level->rows <= job->level->a_panel_width * job->k_count;
+    return fits ? padded : job->k_count;
+}
+
 /* Packs row_count rows from `row` of the group on, k_count terms from `k` of the segment on; target
    holds the first of these rows' panels. */
 static void pack_rows_part(const struct gm_gemm_job *job, float *target, size_t row_first,
@@ -108,7 +118,8 @@ static void pack_rows_part(const struct gm_gemm_job *job, float *target, size_t 
         size_t rows = gm_size_min(row_count - row, job->level->rows);
         size_t at = job->row_first + row_first + row;
         if (a->gather != NULL)
-            a->gather(a->gather_ctx, target, width, at, rows, k_at, k_count);
+            a->gather(a->gather_ctx, target, a->by_rows ? gathered_row_stride(job) : width, at,
+                      rows, k_at, k_count);
         else
             job->level->pack(target, width, a->data + at * a->row_stride + k_at * a->col_stride,
                              a->row_stride, a->col_stride, rows, k_count);
@@ -188,7 +199,7 @@ void gm_gemm_run_panel(const struct gm_gemm_job *job, const float *a_packed, siz
 {
     const struct gm_gemm_level *level = job->level;
     const struct gm_gemm *gemm = job->gemm;
-    const bool a_direct = job->left == GM_GEMM_LEFT_DIRECT;
+    const bool a_direct = job->left == GM_GEMM_LEFT_DIRECT, by_rows = gemm->a.by_rows;
     size_t columns = panel_columns(job, panel);
     size_t column = job->column_first + panel * job->tile_width;
     size_t vectors = gm_size_divide_up(columns, level->vector_width);
@@ -196,8 +207,10 @@ void gm_gemm_run_panel(const struct gm_gemm_job *job, const float *a_packed, siz
     bool copies = panel_is_copied(job, panel) && row_first == 0;
     bool in_place = copies || panel_is_direct(job, panel);
     struct gm_gemm_tile tile = {
-        .a_row_stride = a_direct ? gemm->a.row_stride : 1,
-        .a_k_stride = a_direct ? gemm->a.col_stride : level->a_panel_width,
+        .a_row_stride = a_direct  ? gemm->a.row_stride
+                        : by_rows ? gathered_row_stride(job)
+                                  : 1,
+        .a_k_stride = a_direct || by_rows ? 1 : level->a_panel_width,
         .b = in_place ? gemm->b.data + job->k_first * gemm->b.row_stride + column
                       : panel_area(job, panel),
         .b_k_stride = in_place ? gemm->b.row_stride : job->tile_width,

@@ -1,34 +1,27 @@
-/* Convolutions with the channels last, as matmuls. A band of the image is unfolded at a time, which
-   only copies runs of channels. The gradient of x takes one matmul for each phase of the stride. */
+/* Convolutions with the channels last, as implicit matmuls. The matmul packs its operands in small
+   blocks anyway, and here that step unfolds the image, by copying runs of channels. */
 #include <string.h>
 
+#include "backends/cpu/int8_conv.h"
 #include "backends/cpu/level/level_fast.h"
-#include "base/size.h"
+#include "backends/cpu/phase.h"
 #include "core/ops/node_window.h"
-#include "kernels/num/bits.h"
 
-enum { BAND_FLOATS = 1 << 20, BAND_ROWS_MIN = 256, BAND_ROWS_MAX = 8192 };
 enum { ITEM_FLOATS = 1 << 14, LINE = 16 };
 
 struct job {
     const struct gm_cpu_call *call;
     struct gm_window s;
-    bool back;        /* The band's rows are pixels of x, and it unfolds dy. */
+    bool back, of_weights; /* These stand for the gradients of x and of the weights. */
     size_t ins, outs; /* the channels of a group on the side that is unfolded, and on the other */
-    size_t band_max;
-    float *weights, *band, *results; /* These are NULL while the workspace is being measured. */
+    size_t taps, group;
+    struct gm_phase phase;
+    /* The scratch memory begins with the weights or their gradient, with the input channel last.
+       Then come the taps that meet the phase, and the phase's rows of dx. */
+    float *weights, *results; /* These are NULL while the workspace is being measured. */
+    uint32_t *met;
     size_t workspace_at, workspace_bytes;
-
-    /* The phase consists of rows by cols pixels of each sample, and is met by `taps` taps. */
-    struct gm_window_place phase;
-    size_t rows, cols, taps;
-    size_t group, first, count; /* the band */
 };
-
-static size_t terms_of(const struct job *job)
-{
-    return job->taps * job->ins;
-}
 
 static struct job job_of(const struct gm_cpu_call *call)
 {
@@ -38,45 +31,114 @@ static struct job job_of(const struct gm_cpu_call *call)
     struct job job = {.call = call,
                       .s = s,
                       .back = back,
+                      .of_weights = call->node->op == GM_OP_CONV_GRAD_W,
                       .ins = (back ? s.o : s.c) / s.groups,
                       .outs = (back ? s.c : s.o) / s.groups,
-                      .rows = s.oh,
-                      .cols = s.ow,
-                      .taps = (size_t)s.kh * s.kw};
-    const bool of_weights = call->node->op == GM_OP_CONV_GRAD_W;
-    const size_t fitting = gm_size_max(BAND_FLOATS / terms_of(&job), BAND_ROWS_MIN);
-    job.band_max = gm_size_min(gm_tensor_rows(of_weights ? call->inputs[1] : call->outputs),
-                               of_weights ? GM_GEMM_SEGMENT : gm_size_min(fitting, BAND_ROWS_MAX));
-    const size_t band_at = gm_size_round_up(job.outs * terms_of(&job), LINE);
-    const size_t results_at = band_at + gm_size_round_up(job.band_max * terms_of(&job), LINE);
-    job.workspace_at = results_at + gm_size_round_up(back ? job.band_max * job.outs : 0, LINE);
+                      .taps = (size_t)s.kh * s.kw,
+                      .phase = gm_phase_of(s, call->inputs[0]->dims[0], back, 0)};
+    const bool scatters = gm_phase_count(s, back) > 1 && !call->node->int8;
+    const size_t met_at = gm_size_round_up(job.taps * s.o * (s.c / s.groups), LINE);
+    const size_t results_at = met_at + gm_size_round_up(job.taps, LINE);
+    job.workspace_at =
+        results_at + gm_size_round_up(scatters ? job.phase.rows * job.outs : 0, LINE);
     if (call->in[0] != NULL) {
         job.weights = (float *)(void *)call->scratch;
-        job.band = job.weights + band_at;
-        job.results = job.weights + results_at;
+        job.met = (uint32_t *)(void *)(job.weights + met_at);
+        job.results = scatters ? job.weights + results_at : NULL;
     }
     return job;
 }
 
-static void product_run(struct job *job, const struct gm_gemm *gemm)
+/* ---- the operands ---- */
+
+static GM_INLINE void floats_copy(float *restrict to, const float *restrict from, size_t count)
 {
-    const struct gm_cpu_call *call = job->call;
-    if (job->weights != NULL) {
-        gm_gemm_run(call->gemm, call->pool, job->weights + job->workspace_at, gemm);
-        return;
+    size_t i = 0;
+    for (; i + LINE <= count; i += LINE)
+        memcpy(to + i, from + i, LINE * sizeof *to);
+    if (i < count)
+        memcpy(to + i, from + i, (count - i) * sizeof *to);
+}
+
+/* Copies `count` terms, which begin at `channel` of a tap. They may go on through the following
+   pixels, of which some then lie outside. */
+static void edge_unfold(const struct job *job, struct gm_window_place at, struct gm_phase_tap tap,
+                        size_t channel, size_t count, float *to)
+{
+    const float *image = (const float *)job->call->in[0] + job->group * job->ins;
+    for (size_t run; count > 0; count -= run, to += run, channel = 0, tap.col++) {
+        const int64_t pixel = gm_phase_source(&job->phase, at, tap);
+        run = gm_size_min(job->ins - channel, count);
+        if (pixel < 0)
+            memset(to, 0, run * sizeof *to);
+        else
+            floats_copy(to, image + (size_t)pixel * job->ins * job->s.groups + channel, run);
     }
-    job->workspace_bytes = gm_size_max(
-        job->workspace_bytes, gm_gemm_workspace_bytes(call->gemm, gm_pool_thread_count(call->pool),
-                                                      gemm->m, gemm->n, gemm->k));
+}
+
+/* Writes rows [first, + rows) and terms [k, + terms) of the unfolded image, row by row. */
+static void rows_unfold(const void *ctx, float *target, size_t stride, size_t first, size_t rows,
+                        size_t k, size_t terms)
+{
+    const struct job *job = ctx;
+    const struct gm_phase *phase = &job->phase;
+    const bool adjacent = !job->back && job->s.groups == 1 && job->s.dilation_w == 1;
+    const size_t pitch = job->ins * job->s.groups;
+    const struct gm_window_place begin = gm_phase_place(phase, first);
+    for (size_t run; terms > 0; terms -= run, k += run, target += run) {
+        const size_t number = job->met[k / job->ins], channel = k % job->ins;
+        const struct gm_phase_tap tap = gm_phase_tap_of(phase, number);
+        run = gm_size_min((adjacent ? job->s.kw - number % job->s.kw : 1) * job->ins - channel,
+                          terms);
+        const int64_t last = tap.col + (int64_t)((channel + run - 1) / job->ins);
+        const float *image = (const float *)job->call->in[0] + job->group * job->ins + channel;
+        struct gm_window_place at = begin;
+        for (size_t i = 0; i < rows; i++, gm_phase_advance(phase, &at)) {
+            const int64_t pixel = gm_phase_source(phase, at, tap);
+            if (pixel >= 0 && at.col * phase->across.step + last < phase->across.image_size)
+                floats_copy(target + i * stride, image + (size_t)pixel * pitch, run);
+            else
+                edge_unfold(job, at, tap, channel, run, target + i * stride);
+        }
+    }
+}
+
+/* For the weights' gradient, the positions are the terms. */
+static void columns_unfold(const void *ctx, float *target, size_t stride, size_t first,
+                           size_t columns, size_t k, size_t terms)
+{
+    rows_unfold(ctx, target, stride, k, terms, first, columns);
+}
+
+/* For the gradient of x, a term is a tap and an output channel. */
+static void weights_gather(const void *ctx, float *target, size_t stride, size_t first,
+                           size_t columns, size_t k, size_t terms)
+{
+    const struct job *job = ctx;
+    for (size_t tap = k / job->ins, out = k % job->ins; terms > 0; terms--, target += stride) {
+        const size_t row = (job->group * job->ins + out) * job->taps + job->met[tap];
+        floats_copy(target, job->weights + row * job->outs + first, columns);
+        out = out + 1 < job->ins ? out + 1 : 0;
+        tap += out == 0;
+    }
+}
+
+static struct gm_gemm_operand weights_of(const struct job *job)
+{
+    const size_t terms = job->taps * job->ins;
+    if (job->back)
+        return (struct gm_gemm_operand){.gather = weights_gather, .gather_ctx = job};
+    return (struct gm_gemm_operand){
+        .data = job->weights == NULL ? NULL : job->weights + job->group * job->outs * terms,
+        .row_stride = 1,
+        .col_stride = terms};
 }
 
 /* ---- copies ---- */
 
-typedef void row_copy(const struct job *job, size_t row);
-
 struct copies {
     const struct job *job;
-    row_copy *copy;
+    void (*copy)(const struct job *job, size_t row);
     size_t count, each;
 };
 
@@ -87,160 +149,146 @@ static void copies_item_run(void *ctx, size_t item, size_t)
         c->copy(c->job, row);
 }
 
-static void copies_run(const struct job *job, row_copy *copy, size_t count)
+static void copies_run(const struct job *job, void (*copy)(const struct job *, size_t),
+                       size_t count, size_t row_floats)
 {
-    struct copies c = {job, copy, count, ITEM_FLOATS / (terms_of(job) + 1) + 1};
+    struct copies c = {job, copy, count, ITEM_FLOATS / row_floats + 1};
     if (job->weights != NULL)
         gm_pool_run(job->call->pool, gm_size_divide_up(count, c.each), copies_item_run, &c);
 }
 
-static struct gm_window_place place_of(const struct job *job, size_t row)
+/* Transposes the weights of an output channel into the scratch memory, or their gradient back. */
+static void weights_row_turn(const struct job *job, size_t out)
 {
-    struct gm_window_place at =
-        gm_window_place_of(job->first + row, (uint32_t)job->rows, (uint32_t)job->cols);
-    if (job->back) {
-        at.row = job->phase.row + at.row * job->s.stride_h;
-        at.col = job->phase.col + at.col * job->s.stride_w;
-    }
-    return at;
-}
-
-static void band_row_unfold(const struct job *job, size_t row)
-{
-    const struct gm_window s = job->s;
-    const struct gm_window_place at = place_of(job, row);
-    const float *from = (const float *)job->call->in[0] + job->group * job->ins;
-    float *to = job->band + row * terms_of(job);
-    for (uint32_t i = 0; i < s.kh; i++) {
-        for (uint32_t j = 0; j < s.kw; j++) {
-            const int64_t source =
-                job->back ? gm_window_position(s, at, i, j) : gm_window_pixel(s, at, i, j);
-            if (source == GM_WINDOW_BETWEEN)
-                continue;
-            if (source == GM_WINDOW_OUTSIDE)
-                memset(to, 0, job->ins * sizeof *to);
-            else
-                memcpy(to, from + (size_t)source * job->ins * s.groups, job->ins * sizeof *to);
-            to += job->ins;
-        }
+    const size_t channels = job->s.c / job->s.groups, at = out * channels * job->taps;
+    const float *from = (job->of_weights ? job->weights : (const float *)job->call->in[1]) + at;
+    float *to = (job->of_weights ? (float *)job->call->out[0] : job->weights) + at;
+    const size_t rows = job->of_weights ? channels : job->taps;
+    const size_t cols = job->of_weights ? job->taps : channels;
+    for (size_t i = 0; i < rows; i++) {
+        for (size_t j = 0; j < cols; j++)
+            *to++ = from[j * rows + i];
     }
 }
 
-static bool meets_phase(const struct job *job, size_t tap)
+static void weights_turn(const struct job *job)
 {
-    return !job->back || gm_window_position(job->s, job->phase, (uint32_t)(tap / job->s.kw),
-                                            (uint32_t)(tap % job->s.kw)) != GM_WINDOW_BETWEEN;
-}
-
-/* Puts the weights of one of the result's channels into the order of the terms. */
-static void weights_row_pack(const struct job *job, size_t out)
-{
-    const size_t taps = (size_t)job->s.kh * job->s.kw, step = job->back ? job->outs * taps : taps;
-    const float *from = (const float *)job->call->in[1] + job->group * job->ins * job->outs * taps +
-                        out * (job->back ? taps : job->ins * taps);
-    float *to = job->weights + out * terms_of(job);
-    for (size_t tap = 0; tap < taps; tap++) {
-        for (size_t i = 0, count = meets_phase(job, tap) ? job->ins : 0; i < count; i++)
-            *to++ = from[i * step + tap];
-    }
-}
-
-static void weights_row_unpack(const struct job *job, size_t out)
-{
-    const float *from = job->weights + out * terms_of(job);
-    float *to = (float *)job->call->out[0] + (job->group * job->outs + out) * terms_of(job);
-    for (size_t i = 0; i < job->ins; i++) {
-        for (size_t tap = 0; tap < job->taps; tap++)
-            *to++ = from[tap * job->ins + i];
-    }
+    copies_run(job, weights_row_turn, job->s.o, job->s.c / job->s.groups * job->taps);
 }
 
 static void results_row_scatter(const struct job *job, size_t row)
 {
-    const struct gm_window_place at = place_of(job, row);
-    const size_t pixel = (size_t)((at.sample * job->s.h + at.row) * job->s.w + at.col);
-    float *to = (float *)job->call->out[0] + pixel * job->s.c + job->group * job->outs;
-    if (job->taps == 0)
-        memset(to, 0, job->outs * sizeof *to);
-    else
-        memcpy(to, job->results + row * job->outs, job->outs * sizeof *to);
+    const size_t pixel = gm_phase_target(&job->phase, gm_phase_place(&job->phase, row));
+    floats_copy((float *)job->call->out[0] + pixel * job->s.c + job->group * job->outs,
+                job->results + row * job->outs, job->outs);
 }
 
-/* ---- products ---- */
+/* ---- the products ---- */
 
-static const float *offset(const void *data, size_t count)
+static float *offset(void *data, size_t count)
 {
-    return data == NULL ? NULL : (const float *)data + count;
+    return data == NULL ? NULL : (float *)data + count;
 }
 
-/* A band of positions is one segment of the weights' gradient, which it is added to. */
-static void band_multiply(struct job *job)
+static void product_run(struct job *job, const struct gm_gemm *gemm)
 {
     const struct gm_cpu_call *call = job->call;
-    const size_t terms = terms_of(job), at = job->first * job->s.o + job->group * job->outs;
-    const struct gm_gemm_operand band = {.data = job->band, .row_stride = terms, .col_stride = 1};
-    struct gm_gemm gemm = {.m = job->count,
-                           .n = job->outs,
-                           .k = terms,
-                           .a = band,
-                           .b = {.data = job->weights, .row_stride = 1, .col_stride = terms},
-                           .c = job->results,
-                           .c_row_stride = job->outs};
-    if (call->node->op == GM_OP_CONV) {
-        gemm.c = (float *)offset(call->out[0], at);
-        gemm.c_row_stride = job->s.o;
-        gemm.bias = call->node->input_count == 3 ? offset(call->in[2], at % job->s.o) : NULL;
-    } else if (call->node->op == GM_OP_CONV_GRAD_W) {
-        gemm = (struct gm_gemm){
-            .m = job->outs,
-            .n = terms,
-            .k = job->count,
-            .a = {.data = offset(call->in[1], at), .row_stride = 1, .col_stride = job->s.o},
-            .b = band,
-            .c = job->weights,
-            .c_row_stride = terms,
-            .addend = job->first > 0 ? job->weights : NULL};
+    const struct gm_int8_kernels *int8 = gm_int8_kernels_get(call->ops->level);
+    const size_t threads = gm_pool_thread_count(call->pool);
+    float *workspace = offset(job->weights, job->workspace_at);
+    if (workspace == NULL)
+        job->workspace_bytes =
+            gm_size_max(job->workspace_bytes,
+                        call->node->int8 ? gm_int8_workspace_bytes(int8, threads, gemm, true)
+                                         : gm_gemm_workspace_bytes(call->gemm, threads, gemm->m,
+                                                                   gemm->n, gemm->k));
+    else if (call->node->int8)
+        gm_int8_run(int8, call->gemm, call->pool, workspace, gemm, true);
+    else
+        gm_gemm_run(call->gemm, call->pool, workspace, gemm);
+}
+
+/* Lists the taps that meet the phase, or `all`, and returns the number of their terms. */
+static size_t taps_list(const struct job *job, bool all)
+{
+    size_t count = 0;
+    for (uint32_t tap = 0; tap < job->taps; tap++) {
+        if (job->met != NULL)
+            job->met[count] = tap;
+        count += all || gm_phase_tap_of(&job->phase, tap).meets;
     }
-    if (terms > 0)
-        product_run(job, &gemm);
+    return count * job->ins;
+}
+
+static void weights_gradient_run(struct job *job)
+{
+    const size_t terms = taps_list(job, true), first = job->group * job->outs;
+    product_run(job, &(struct gm_gemm){.m = job->outs,
+                                       .n = terms,
+                                       .k = job->phase.rows,
+                                       .a = {.data = offset(job->call->in[1], first),
+                                             .row_stride = 1,
+                                             .col_stride = job->s.o},
+                                       .b = {.gather = columns_unfold, .gather_ctx = job},
+                                       .c = offset(job->weights, first * terms),
+                                       .c_row_stride = terms});
 }
 
 static void phase_run(struct job *job)
 {
-    const bool of_weights = job->call->node->op == GM_OP_CONV_GRAD_W;
-    const size_t all = job->call->inputs[0]->dims[0] * job->rows * job->cols;
-    for (job->group = 0; job->group < job->s.groups; job->group++) {
-        if (!of_weights)
-            copies_run(job, weights_row_pack, job->outs);
-        for (job->first = 0; job->first < all; job->first += job->band_max) {
-            job->count = gm_size_min(all - job->first, job->band_max);
-            copies_run(job, band_row_unfold, job->count);
-            band_multiply(job);
-            if (job->back)
-                copies_run(job, results_row_scatter, job->count);
-        }
-        if (of_weights)
-            copies_run(job, weights_row_unpack, job->outs);
-    }
+    const struct gm_cpu_call *call = job->call;
+    const size_t first = job->group * job->outs;
+    const bool scatters = job->results != NULL;
+    product_run(job, &(struct gm_gemm){
+                         .m = job->phase.rows,
+                         .n = job->outs,
+                         .k = taps_list(job, false),
+                         .a = {.gather = rows_unfold, .gather_ctx = job, .by_rows = true},
+                         .b = weights_of(job),
+                         .c = scatters ? job->results : offset(call->out[0], first),
+                         .c_row_stride = job->outs * (scatters ? 1 : job->s.groups),
+                         .bias = call->node->input_count == 3 ? offset(call->in[2], first) : NULL});
+    if (scatters)
+        copies_run(job, results_row_scatter, job->phase.rows, job->outs);
+}
+
+static void int8_run(struct job *job)
+{
+    const struct gm_cpu_call *call = job->call;
+    const struct gm_int8_conv conv = {.kernels = gm_int8_kernels_get(call->ops->level),
+                                      .level = call->gemm,
+                                      .s = job->s,
+                                      .samples = call->inputs[0]->dims[0],
+                                      .back = job->back,
+                                      .image = call->in[0],
+                                      .bias = call->node->input_count == 3 ? call->in[2] : NULL,
+                                      .weights = weights_of(job),
+                                      .result = call->out[0]};
+    (void)taps_list(job, true);
+    if (job->weights == NULL)
+        job->workspace_bytes =
+            gm_int8_conv_workspace_bytes(&conv, gm_pool_thread_count(call->pool));
+    else
+        gm_int8_conv_run(&conv, call->pool, job->weights + job->workspace_at);
 }
 
 static void job_run(struct job *job)
 {
-    const struct gm_window s = job->s;
-    if (!job->back) {
-        phase_run(job);
+    if (job->of_weights) {
+        for (job->group = 0; job->group < job->s.groups; job->group++)
+            weights_gradient_run(job);
+        weights_turn(job);
         return;
     }
-    for (uint32_t row = 0; row < s.stride_h && row < s.h; row++) {
-        for (uint32_t col = 0; col < s.stride_w && col < s.w; col++) {
-            job->phase = (struct gm_window_place){0, row, col};
-            job->rows = gm_size_divide_up(s.h - row, s.stride_h);
-            job->cols = gm_size_divide_up(s.w - col, s.stride_w);
-            job->taps = 0;
-            for (size_t tap = 0; tap < (size_t)s.kh * s.kw; tap++)
-                job->taps += meets_phase(job, tap);
+    weights_turn(job);
+    if (job->call->node->int8) {
+        int8_run(job);
+        return;
+    }
+    for (size_t number = 0; number < gm_phase_count(job->s, job->back); number++) {
+        job->phase = gm_phase_of(job->s, job->call->inputs[0]->dims[0], job->back, number);
+        for (job->group = 0; job->group < job->s.groups; job->group++)
             phase_run(job);
-        }
     }
 }
 

@@ -13,7 +13,10 @@
 
    The integer sums are exact, so only the f32 arithmetic needs a fixed order. K blocks enter the
    accumulator in ascending order, as acc = fma(sum, scale_a * scale_b, acc). After each segment of
-   1,024 or 8 blocks the accumulator is added to y and restarts at +0. There is no split-K.
+   1,024 or 8 blocks the accumulator is added to y and restarts at +0.
+
+   Only the small tile has the registers for split-K and for the indirect left operand of a
+   convolution.
 
    The kernels share GM_TE_PRODUCT (tensor_product_tile.h) and the epilogue with the bf16 matmul.
    But the host (src/backend/lower/lower_int8.c) quantizes the weights b in slices, and launches one
@@ -26,26 +29,40 @@
 #include "backends/cuda/kernels/tensor_stage.h"
 #include "kernels/num/int8.h"
 
+/* Returns the number of one of the tile's rows, clamped to the operand's last. */
+static __device__ __forceinline__ gm_u32 gm_ti_line(const gm_te_operand &x, gm_u32 row)
+{
+    return x.first + row < x.count ? x.first + row : x.count - 1;
+}
+
+static __device__ __forceinline__ const gm_u32 *gm_ti_codes(const gm_te_operand &x, gm_u32 row,
+                                                            gm_u32 block, bool indirect)
+{
+    if (!indirect)
+        return gm_te_row(x, row) + block * GM_INT8_WORDS;
+    return x.at +
+           gm_int8_codes_at(x.at, 1, x.count, x.words / GM_INT8_WORDS, gm_ti_line(x, row), block);
+}
+
 /* Starts to copy one K block of the tile's rows into a swizzled stage, in vectors of 16 bytes. Here
    and below, gm_late makes the compiler recompute addresses instead of holding registers for them
    throughout the main loop. */
 template <gm_u32 WARP_TILE>
 static __device__ __forceinline__ void gm_ti_tile_load_async(gm_u32 *stage, const gm_te_operand &x,
-                                                             gm_u32 block)
+                                                             gm_u32 block, bool indirect = false)
 {
     const gm_u32 thread_row = gm_late(threadIdx.x / 8), vector = threadIdx.x % 8;
     /* Turing lacks cp.async and copies through registers, so full unrolling would spill. */
     _Pragma("unroll 2") for (gm_u32 row = 0; row < 2 * WARP_TILE; row += 16)
         gm_copy_16(stage + gm_codes_swizzled_offset(thread_row + row, vector),
-                   gm_te_row(x, thread_row + row) + block * GM_INT8_WORDS + 4 * vector, true);
+                   gm_ti_codes(x, thread_row + row, block, indirect) + 4 * vector, true);
 }
 
-/* Returns the scale of a K block in one of the tile's rows, clamped to the operand's last row. */
 static __device__ __forceinline__ float gm_ti_scale(const gm_te_operand &x, gm_u32 row,
-                                                    gm_u32 block)
+                                                    gm_u32 block, bool indirect = false)
 {
-    const gm_u32 *scales = x.at + gm_int8_scales_at(x.count, x.words / GM_INT8_WORDS, block);
-    return gm_bits_f32(scales[x.first + row < x.count ? x.first + row : x.count - 1]);
+    return gm_bits_f32(gm_int8_scale_bits(x.at, indirect, x.count, x.words / GM_INT8_WORDS,
+                                          gm_ti_line(x, row), block));
 }
 
 template <gm_u32 WARP_TILE> struct gm_ti_stages {
@@ -57,21 +74,20 @@ template <gm_u32 WARP_TILE> struct gm_ti_stages {
 template <gm_u32 WARP_TILE>
 static __device__ __forceinline__ void gm_ti_block_accumulate(
     float acc[WARP_TILE / 16][WARP_TILE / 8][4], gm_ti_stages<WARP_TILE> &stages,
-    const gm_te_operand &a, const gm_te_operand &b, gm_u32 block)
+    const gm_te_operand &a, const gm_te_operand &b, gm_u32 block, bool more, bool indirect)
 {
     const gm_u32 row = threadIdx.x / 64 * WARP_TILE, col = threadIdx.x / 32 % 2 * WARP_TILE;
-    const bool more = (block + 1) * GM_INT8_WORDS < a.words;
     /* A lane loads the scale of every 32nd row and column, and shuffles distribute them later. */
     float a_scales[WARP_TILE / 32], b_scales[WARP_TILE / 32];
     GM_UNROLL
     for (gm_u32 i = 0; i < WARP_TILE / 32; i++) {
-        a_scales[i] = gm_ti_scale(a, gm_late(row) + 32 * i + threadIdx.x % 32, block);
+        a_scales[i] = gm_ti_scale(a, gm_late(row) + 32 * i + threadIdx.x % 32, block, indirect);
         b_scales[i] = gm_ti_scale(b, gm_late(col) + 32 * i + threadIdx.x % 32, block);
     }
     gm_copies_await();
     __syncthreads();
     if (more)
-        gm_ti_tile_load_async<WARP_TILE>(stages.a[(block + 1) % 2], a, block + 1);
+        gm_ti_tile_load_async<WARP_TILE>(stages.a[(block + 1) % 2], a, block + 1, indirect);
     GM_UNROLL
     for (gm_u32 part = 0; part < WARP_TILE / 32; part++) {
         gm_ti_columns columns;
@@ -95,6 +111,11 @@ template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_ti_matmul(
     __shared__ __align__(16) gm_ti_stages<WARP_TILE> stages;
     const gm_u32 columns = segments, blocks = words / GM_INT8_WORDS;
     const gm_u32 segment = gm_int8_segment_blocks(flags);
+    const bool indirect = WARP_TILE == 32 && (flags & GM_INT8_INDIRECT) != 0;
+    const bool split = WARP_TILE == 32 && (flags & GM_INT8_SPLIT) != 0;
+    const gm_u32 part = split ? (gm_u32)GM_GROUP(1) : 0, begin = part * segment;
+    const gm_u32 end = split && begin + segment < blocks ? begin + segment : blocks;
+    y += (gm_u64)part * m * n;
     const struct gm_tile_place place =
         gm_tile_place(blockIdx.x, m, columns, 2 * WARP_TILE, 2 * WARP_TILE);
     /* Loads use `right`, which counts columns within the slice. The epilogue uses `tile.right`,
@@ -107,18 +128,17 @@ template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_ti_matmul(
                              0,
                              words};
     float acc[WARP_TILE / 16][WARP_TILE / 8][4] = {};
-    (void)gm_row_first;
-    gm_ti_tile_load_async<WARP_TILE>(stages.a[0], left, 0);
-    gm_ti_tile_load_async<WARP_TILE>(stages.b, right, 0);
-    for (gm_u32 block = 0; block < blocks; block++) {
-        if (block > 0 && (block & (segment - 1)) == 0)
+    gm_ti_tile_load_async<WARP_TILE>(stages.a[0], left, begin, indirect);
+    gm_ti_tile_load_async<WARP_TILE>(stages.b, right, begin);
+    for (gm_u32 block = begin; block < end; block++) {
+        if (block > begin && (block & (segment - 1)) == 0)
             gm_te_segment_end<WARP_TILE>(
                 acc, tile.out, gm_late(place.row + threadIdx.x / 64 * WARP_TILE),
-                gm_late(tile.right.first + threadIdx.x / 32 % 2 * WARP_TILE),
-                block == segment);
-        gm_ti_block_accumulate<WARP_TILE>(acc, stages, left, right, block);
+                gm_late(tile.right.first + threadIdx.x / 32 % 2 * WARP_TILE), block == segment);
+        gm_ti_block_accumulate<WARP_TILE>(acc, stages, left, right, block, block + 1 < end,
+                                          indirect);
     }
-    gm_te_epilogue<WARP_TILE, sizeof stages>(acc, tile, blocks <= segment, stages.a[0]);
+    gm_te_epilogue<WARP_TILE, sizeof stages>(acc, tile, end <= begin + segment, stages.a[0]);
 }
 
 /* Computes output tiles of 128 x 128, and can hash them for the result's Merkle tree. */
