@@ -58,12 +58,23 @@ static bool is_matmul_then_add(const struct gm_plan *plan, const uint32_t *reads
     return are_disjoint_or_coincident(plan, gm_fusion_addend(node), add->output_first);
 }
 
-/* ---- fusing elementwise operations around an activation ---- */
+/* ---- fusing chains of elementwise operations ---- */
 
-static bool is_activation(enum gm_op op)
+bool gm_fusion_broadcasts(enum gm_op op)
 {
-    return op == GM_OP_SILU || op == GM_OP_SILU_GRAD || op == GM_OP_GELU_TANH ||
-           op == GM_OP_GELU_TANH_GRAD;
+    return op == GM_OP_ADD_ROW || op == GM_OP_REPEAT || op == GM_OP_COMBINE || op == GM_OP_COMPARE;
+}
+
+const struct gm_tensor_desc *gm_fusion_shape(const struct gm_node *node,
+                                             const struct gm_tensor_desc *values)
+{
+    return &values[node->op == GM_OP_SUM_ROWS ? node->inputs[0] : node->output_first];
+}
+
+static bool is_elementwise(enum gm_op op)
+{
+    return gm_fusion_broadcasts(op) || (op >= GM_OP_ADD && op <= GM_OP_SCALE) ||
+           (op >= GM_OP_RELU && op <= GM_OP_SILU_GRAD);
 }
 
 /* Whether `node` can be fused after `earlier` without overwriting data that is still needed: other
@@ -72,29 +83,47 @@ static bool keeps_earlier_intact(const struct gm_plan *plan, const struct gm_nod
                                  const struct gm_node *earlier)
 {
     const gm_value written = node->output_first;
-    for (uint32_t i = 0; i < earlier->input_count; i++)
+    const bool is_stored_last = node->op == GM_OP_SUM_ROWS;
+    for (uint32_t i = 0; i < earlier->input_count && !is_stored_last; i++)
         if (!are_disjoint_or_coincident(plan, written, earlier->inputs[i]))
             return false;
-    return gm_fusion_is_observed(plan, earlier, 0)
-               ? !gm_fusion_overlap(plan, written, earlier->output_first)
-               : are_disjoint_or_coincident(plan, written, earlier->output_first);
+    if (gm_fusion_is_observed(plan, earlier, 0) || earlier->op == GM_OP_SUM_ROWS)
+        return !gm_fusion_overlap(plan, written, earlier->output_first);
+    return is_stored_last || are_disjoint_or_coincident(plan, written, earlier->output_first);
 }
 
 /* Whether `node` may be appended to the fused group of nodes [first, node). */
 static bool can_join_group(const struct gm_plan *plan, const struct gm_node *first,
                            const struct gm_node *node)
 {
-    const gm_value written = node->output_first;
-    if (!is_activation(node->op) && node->op != GM_OP_ADD && node->op != GM_OP_MUL)
+    const bool sums = node->op == GM_OP_SUM_ROWS;
+    if (!sums && !(is_elementwise(node->op) && gm_plan_is_in_arena(plan, node->output_first)))
         return false;
-    if (!gm_plan_is_in_arena(plan, written) ||
-        plan->program->values[written].dtype != GM_DTYPE_F32 ||
-        size_bytes(plan, written) != size_bytes(plan, first->output_first))
+    const struct gm_tensor_desc *own = gm_fusion_shape(node, plan->program->values);
+    const struct gm_tensor_desc *all = gm_fusion_shape(first, plan->program->values);
+    if (own->dtype != GM_DTYPE_F32 || gm_tensor_count(own) == 0 ||
+        gm_tensor_rows(own) != gm_tensor_rows(all) || gm_tensor_cols(own) != gm_tensor_cols(all) ||
+        (sums && gm_tensor_rows(own) < GM_FUSION_SUM_ROWS_MIN))
         return false;
-    for (const struct gm_node *member = first; member < node; member++)
-        if (!keeps_earlier_intact(plan, node, member))
+    uint32_t sum_count = sums;
+    for (const struct gm_node *member = first; member < node; member++) {
+        const bool is_sum = member->op == GM_OP_SUM_ROWS;
+        sum_count += is_sum;
+        if ((is_sum && node->inputs[node->input_count - 1] == member->output_first) ||
+            !keeps_earlier_intact(plan, node, member))
             return false;
-    return true;
+    }
+    return sum_count <= GM_FUSION_SUMS_MAX;
+}
+
+static bool is_read_only_within(const struct gm_plan *plan, const uint32_t *reads,
+                                const struct gm_node *node, const struct gm_node *end)
+{
+    uint32_t count = 0;
+    for (const struct gm_node *reader = node + 1; reader < end; reader++)
+        for (uint32_t i = 0; i < reader->input_count; i++)
+            count += reader->inputs[i] == node->output_first;
+    return count > 0 && count == reads[node->output_first] && !gm_fusion_is_observed(plan, node, 0);
 }
 
 static struct gm_fusion fusion_at(const struct gm_plan *plan, const uint32_t *reads, uint32_t n)
@@ -102,14 +131,14 @@ static struct gm_fusion fusion_at(const struct gm_plan *plan, const uint32_t *re
     if (is_matmul_then_add(plan, reads, n))
         return (struct gm_fusion){GM_FUSION_PRODUCT_SUM, 2, 0};
     const struct gm_node *first = &plan->program->nodes[n];
-    uint32_t count = 0;
+    uint32_t count = 0, unstored = 0;
     while (count < GM_FUSION_NODES_MAX && n + count < plan->program->node_count &&
            can_join_group(plan, first, first + count))
         count++;
-    for (uint32_t lead = 0; lead < count && count > 1; lead++)
-        if (is_activation(first[lead].op))
-            return (struct gm_fusion){GM_FUSION_ACTIVATION, count, lead};
-    return (struct gm_fusion){GM_FUSION_NONE, 1, 0};
+    for (uint32_t i = 0; i < count; i++)
+        unstored |= (uint32_t)is_read_only_within(plan, reads, first + i, first + count) << i;
+    return count > 1 ? (struct gm_fusion){GM_FUSION_CHAIN, count, unstored}
+                     : (struct gm_fusion){GM_FUSION_NONE, 1, 0};
 }
 
 enum gm_status gm_fusions_find(const struct gm_plan *plan, struct gm_fusion *out)

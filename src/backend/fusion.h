@@ -7,7 +7,9 @@
 
 #include "core/plan.h"
 
-enum { GM_FUSION_NODES_MAX = 8 };
+/* A chain keeps a row of partial sums for each of its sums, which is small only beside many rows.
+ */
+enum { GM_FUSION_NODES_MAX = 12, GM_FUSION_SUMS_MAX = 3, GM_FUSION_SUM_ROWS_MIN = 32 };
 
 enum gm_fusion_kind {
     GM_FUSION_NONE,
@@ -15,19 +17,19 @@ enum gm_fusion_kind {
        result need not be stored. The sum does not overlap the matmul's operands, and is either
        disjoint from the addend or at exactly the same address. */
     GM_FUSION_PRODUCT_SUM,
-    /* An activation or its gradient, with the elementwise f32 additions and multiplications around
-       it. Any subset of the elements may pass through all these operations, in order, before the
-       rest do. Every value is stored as planned. */
-    GM_FUSION_ACTIVATION,
+    /* Elementwise f32 operations on matrices of one shape, which may broadcast smaller operands,
+       and sums over the rows of such matrices. Any subset of the elements may pass through all
+       these operations, in order, before the rest do. The sums must be stored last. */
+    GM_FUSION_CHAIN,
 };
 
-/* A group of consecutive nodes that can be fused. All their outputs are in the device's arena. */
+/* A group of consecutive nodes that can be fused. Their outputs, except for a chain's sums, are in
+   the device's arena. */
 struct gm_fusion {
     enum gm_fusion_kind kind;
     uint32_t node_count;
-    /* The index, within the group, of the node whose kernel also does the work of the other
-       nodes. */
-    uint32_t lead;
+    /* Bit i says that only the chain itself reads the output of its node i. */
+    uint32_t unstored;
 };
 
 /* Sets out[n] to the longest fusable group that begins with node n, so a device may decline one
@@ -35,6 +37,11 @@ struct gm_fusion {
    with GM_NO_MEMORY. */
 enum gm_status gm_fusions_find(const struct gm_plan *plan, struct gm_fusion *out) GM_MUST_USE;
 
+/* Whether an operation of a chain may have a last operand that is smaller than its result. */
+bool gm_fusion_broadcasts(enum gm_op op);
+/* Returns the matrix whose elements pass through a node of a chain. */
+const struct gm_tensor_desc *gm_fusion_shape(const struct gm_node *node,
+                                             const struct gm_tensor_desc *values);
 /* `product` is the matmul of a GM_FUSION_PRODUCT_SUM. Returns the value that is added to it. */
 gm_value gm_fusion_addend(const struct gm_node *product);
 /* Whether two values lie in the arena and have a byte in common. */

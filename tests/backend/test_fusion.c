@@ -8,6 +8,7 @@
 #include "devices.h"
 #include "gm_test.h"
 #include "gm_trials.h"
+#include "kernels/num/broadcast.h"
 #include "shapes.h"
 #include "subject.h"
 
@@ -15,7 +16,7 @@ struct bench {
     struct gm_device *reference, *device;
     uint32_t groups[GM_TRACE_KEPT + 1]
                    /* counts the fused groups, by trace mode and kind of fusion */
-                   [GM_FUSION_ACTIVATION + 1];
+                   [GM_FUSION_CHAIN + 1];
 };
 
 static struct bench bench_open(const char *level, uint32_t thread_count)
@@ -65,7 +66,7 @@ static void both_fusions_expect(const struct bench *bench)
 {
     cr_assert_gt(bench->groups[GM_TRACE_NONE][GM_FUSION_PRODUCT_SUM], 0);
     for (enum gm_trace trace = GM_TRACE_NONE; trace <= GM_TRACE_KEPT; trace++)
-        cr_assert_gt(bench->groups[trace][GM_FUSION_ACTIVATION], 0);
+        cr_assert_gt(bench->groups[trace][GM_FUSION_CHAIN], 0);
 }
 
 Test(fusion, every_family_gives_the_bits_of_the_reference)
@@ -104,8 +105,9 @@ struct chain {
     struct gm_builder *builder;
     uint64_t state;
     gm_value values[CHAIN_STEPS + 1];
-    uint32_t count;
-    gm_value weights, factor;
+    gm_value sums[CHAIN_STEPS + 1];
+    uint32_t count, sum_count;
+    gm_value weights, factor, column, number, positive;
 };
 
 static uint32_t random_below(struct chain *c, uint32_t below)
@@ -149,19 +151,48 @@ static gm_value product_sum(struct chain *c, gm_value a, gm_value b)
     return node_add(c, GM_OP_ADD, 2, (gm_value[]){first ? product : a, first ? a : product});
 }
 
+/* Returns `a` with a row, a column, one number, or all of `b` broadcast over it. The row may be the
+   sum of b's rows, as in batch norm. */
+static gm_value broadcast_add(struct chain *c, gm_value a, gm_value b)
+{
+    const uint64_t rows = gm_tensor_rows(gm_builder_desc(c->builder, a));
+    const uint32_t shape = random_below(c, 5), drawn = random_below(c, 6);
+    const uint32_t kind = drawn == GM_COMBINE_DIV && shape != 3 ? GM_COMBINE_MUL : drawn;
+    const gm_value v = shape == 0   ? c->weights
+                       : shape == 1 ? c->sums[random_below(c, c->sum_count)]
+                       : shape == 2 ? c->column
+                       : shape == 3 ? c->number
+                                    : b;
+    const uint64_t attrs[] = {1, shape == 2 || shape == 4 ? rows : 1, shape == 2 || shape == 3,
+                              kind < 4 ? kind : 5};
+    if (kind == 5 && shape < 2)
+        return node_add(c, GM_OP_ADD_ROW, 2, (gm_value[]){a, v});
+    if (kind == 5)
+        return gm_builder_node(c->builder, GM_OP_REPEAT, 1, &v, attrs, 2,
+                               (uint64_t[]){rows, gm_tensor_cols(gm_builder_desc(c->builder, a))});
+    return gm_builder_node(c->builder, kind < 4 ? GM_OP_COMBINE : GM_OP_COMPARE, 2,
+                           (gm_value[]){a, v}, attrs, 0, NULL);
+}
+
 static gm_value random_node_add(struct chain *c)
 {
-    static const enum gm_op OPS[] = {GM_OP_ADD,           GM_OP_MUL,       GM_OP_MUL,
-                                     GM_OP_SILU,          GM_OP_SILU_GRAD, GM_OP_GELU_TANH,
-                                     GM_OP_GELU_TANH_GRAD};
+    static const enum gm_op OPS[] = {
+        GM_OP_ADD,       GM_OP_SUB,  GM_OP_MUL,       GM_OP_MUL,           GM_OP_SCALE,
+        GM_OP_RELU,      GM_OP_SILU, GM_OP_SILU_GRAD, GM_OP_GELU,          GM_OP_GELU_GRAD,
+        GM_OP_RELU_GRAD, GM_OP_DIV,  GM_OP_GELU_TANH, GM_OP_GELU_TANH_GRAD};
     const gm_value a = recent_value_pick(c), b = recent_value_pick(c);
-    const uint32_t kind = random_below(c, 9);
-    if (kind == 7)
+    const uint32_t kind = random_below(c, 22);
+    if (random_below(c, 4) == 0)
+        c->sums[c->sum_count++] = node_add(c, GM_OP_SUM_ROWS, 1, &b);
+    if (kind == 14 || kind == 15)
         return product_sum(c, a, b);
-    if (kind == 8) /* RMSNorm's small second output misaligns the memory of later values. */
+    if (kind == 16) /* RMSNorm's small second output misaligns the memory of later values. */
         return node_add(c, GM_OP_RMSNORM, 2, (gm_value[]){a, c->weights});
-    const bool unary = OPS[kind] == GM_OP_SILU || OPS[kind] == GM_OP_GELU_TANH;
-    return node_add(c, OPS[kind], unary ? 1 : 2, (gm_value[]){a, b});
+    if (kind > 16)
+        return broadcast_add(c, a, b);
+    /* A divisor with zeros would spread NaN, which hides all other results. */
+    const gm_value second = OPS[kind] == GM_OP_DIV ? c->positive : b;
+    return node_add(c, OPS[kind], gm_op_find(OPS[kind])->input_count_max, (gm_value[]){a, second});
 }
 
 static gm_value input_add(struct chain *c, const char *name, uint32_t rank, const uint64_t *dims)
@@ -180,12 +211,19 @@ static struct gm_program *chain_program(uint64_t seed)
     c.values[c.count++] = input_add(&c, "x", 2, (uint64_t[]){rows, cols});
     c.weights = input_add(&c, "w", 1, &cols);
     c.factor = input_add(&c, "f", 2, (uint64_t[]){THIN, cols});
+    c.column = input_add(&c, "c", 1, &rows);
+    c.number = input_add(&c, "n", 1, (uint64_t[]){1});
+    c.positive = node_add(&c, GM_OP_EXP, 1, c.values);
+    c.sums[c.sum_count++] = c.weights;
     for (; c.count <= CHAIN_STEPS; c.count++)
         c.values[c.count] = random_node_add(&c);
     gm_value sum = c.values[CHAIN_STEPS];
     for (uint32_t i = 1; i < RECENT; i++)
         sum = node_add(&c, GM_OP_ADD, 2, (gm_value[]){sum, c.values[CHAIN_STEPS - i]});
     gm_builder_output(c.builder, "y", sum);
+    for (uint32_t i = 1; i < c.sum_count; i++) /* Some sums stay in the arena. */
+        gm_builder_output(c.builder, (char[]){'s', (char)('a' + i), '\0'},
+                          i % 2 == 0 ? c.sums[i] : node_add(&c, GM_OP_RELU, 1, &c.sums[i]));
     cr_assert_eq(gm_builder_finish(c.builder, &program, &err), GM_OK, "%s", err.text);
     /* Mark more values for hashing, as a program received from elsewhere may do. */
     for (uint32_t n = 0; n < program->node_count; n++)
@@ -198,7 +236,7 @@ Test(fusion, chains_give_the_bits_of_the_reference)
     struct test_devices devices;
     test_devices_cpu(&devices);
     struct bench bench = bench_open(NULL, 1);
-    for (uint64_t seed = 1; seed <= (gm_trials_few() ? 8 : 36); seed++) {
+    for (uint64_t seed = 1; seed <= (gm_trials_few() ? 16 : 200); seed++) {
         bench.device->ops->close(bench.device);
         bench.device =
             test_device_open(&devices.devices[(devices.count * 100 - seed) % devices.count]);

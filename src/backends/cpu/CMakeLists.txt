@@ -35,7 +35,7 @@ gm_library(NAME gm_cpu_gemm FOLDER backends/cpu SOURCES ${GM_CPU_GEMM_SOURCES} D
 
 # The device. Files named level_* are compiled once per instruction level; the tables they export
 # are gathered in level/levels.c.
-set(GM_CPU_LEVEL_SOURCES level/level_activation.c level/level_attention.c level/level_attention_grad.c level/level_causal_conv.c
+set(GM_CPU_LEVEL_SOURCES level/level_chain.c level/level_attention.c level/level_attention_grad.c level/level_causal_conv.c
     level/level_columns.c level/level_conv.c level/level_conv_weights.c level/level_delta.c level/level_experts.c
     level/level_fast.c level/level_int4.c level/level_loss.c level/level_matmul.c level/level_norm.c
     level/level_optimizer.c level/level_permute.c level/level_pool.c level/level_random.c level/level_softmax.c

@@ -37,10 +37,9 @@ struct gm_cpu_call {
     gm_gemm_finished *finished;
     void *finished_ctx;
     const float *addend; /* to the product of a matmul that is not batched; NULL: none */
-    /* Of an activation: the nodes that it is to run, itself among them (GM_FUSION_ACTIVATION).
-       NULL: only itself. */
+    /* The chain that `node` begins (GM_FUSION_CHAIN), or NULL, and its gm_fusion.unstored. */
     const struct gm_node *group;
-    uint32_t group_count;
+    uint32_t group_count, group_unstored;
     uint32_t later_count;   /* nodes behind `node` in its program, for looking ahead */
     void *const *pointers;  /* where each value of the program lies */
     unsigned char *scratch; /* as many bytes as scratch_bytes said, aligned to 64 */

@@ -258,15 +258,22 @@ static enum gm_status run_group(struct cpu_prepared *p, uint32_t n,
                                 struct gm_error *err)
 {
     const struct gm_fusion *fusion = &p->fusions[n];
-    if (fusion->kind != GM_FUSION_ACTIVATION)
+    if (fusion->kind != GM_FUSION_CHAIN)
         return run_node(p, n, outputs, done, err);
     const struct gm_program *program = p->plan->program;
     struct gm_cpu_call call =
-        call_of(gm_cpu_device_of(p->base.device), program, &program->nodes[n + fusion->lead]);
-    call.group = &program->nodes[n];
+        call_of(gm_cpu_device_of(p->base.device), program, &program->nodes[n]);
+    call.group = call.node;
     call.group_count = *done = fusion->node_count;
+    call.group_unstored = fusion->unstored;
     call.pointers = p->pointers.data;
-    gm_cpu_call_run(&call);
+    call.scratch = p->scratch.data;
+    call.ops->fast[GM_OP_COMBINE].run(&call); /* This entry runs any chain. */
+    for (uint32_t i = 0; i < fusion->node_count; i++) {
+        struct gm_cpu_buffer *buffer = output_buffer(p, call.group[i].output_first, outputs);
+        if (buffer != NULL)
+            buffer->finite = false;
+    }
     return GM_OK;
 }
 
@@ -275,10 +282,8 @@ static void watch_tell(const struct cpu_prepared *p, uint32_t n, uint32_t count,
 {
     const struct gm_device_watch *watch = p->base.device->watch;
     const uint64_t end_ns = gm_clock_monotonic_ns();
-    const uint32_t lead = p->fusions[n].lead;
     for (uint32_t i = 0; i < count; i++)
-        watch->operation(watch->ctx, p->plan->program, n + i, i <= lead ? start_ns : end_ns,
-                         i < lead ? start_ns : end_ns);
+        watch->operation(watch->ctx, p->plan->program, n + i, i == 0 ? start_ns : end_ns, end_ns);
 }
 
 static enum gm_status run_nodes(struct cpu_prepared *p, struct gm_buffer *const *outputs,

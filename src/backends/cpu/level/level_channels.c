@@ -1,5 +1,5 @@
-/* Operations that treat all columns of a row alike, with the vectors along them: broadcasting, sums
-   and resampling along an axis, and the pooling and depthwise convolution of images. */
+/* Operations that treat all columns of a row alike, with the vectors along them: sums and
+   resampling along an axis, and the pooling and depthwise convolution of images. */
 #include <string.h>
 
 #include "backends/cpu/level/level_fast.h"
@@ -99,53 +99,6 @@ static GM_INLINE void sums_store(const struct sums *s, float *restrict y)
 }
 
 /* ---- along an axis ---- */
-
-static GM_INLINE void piece_combine(const float *x, const float *v, bool narrow, float *y,
-                                    size_t count, const uint32_t how)
-{
-    const float one = *v;
-    GM_INDEPENDENT
-    for (size_t i = 0; i < (narrow ? count : 0); i++)
-        y[i] = gm_f32_combine(x[i], one, how);
-    GM_INDEPENDENT
-    for (size_t i = 0; i < (narrow ? 0 : count); i++)
-        y[i] = gm_f32_combine(x[i], v[i], how);
-}
-
-/* Rows are short, so the next row of v is found without a division. */
-static void combine_item_run(void *ctx, size_t item, size_t)
-{
-    const struct job *job = ctx;
-    const uint64_t *attrs = job->call->node->attrs;
-    const bool narrow = attrs[GM_BROADCAST_NARROW] != 0;
-    const size_t width = narrow ? 1 : job->cols, inner = attrs[GM_BROADCAST_INNER];
-    const size_t v_rows = gm_tensor_count(job->call->inputs[1]) / width;
-    const size_t period = attrs[GM_BROADCAST_COUNT] * inner, first = item * job->item_rows;
-    size_t at = first % inner, turn = first % period, block = first / period * inner % v_rows;
-    for (size_t row = first; row < gm_size_min(job->rows, first + job->item_rows); row++) {
-        const float *x = input_at(job, 0, row, 0);
-        const float *v = (const float *)job->call->in[1] + (block + at) * width;
-        float *y = output_at(job, row, 0);
-        if (attrs[GM_BROADCAST_HOW] == GM_COMBINE_ADD)
-            piece_combine(x, v, narrow, y, job->cols, GM_COMBINE_ADD);
-        else if (attrs[GM_BROADCAST_HOW] == GM_COMBINE_MUL)
-            piece_combine(x, v, narrow, y, job->cols, GM_COMBINE_MUL);
-        else if (attrs[GM_BROADCAST_HOW] == GM_COMBINE_DIV)
-            piece_combine(x, v, narrow, y, job->cols, GM_COMBINE_DIV);
-        else
-            piece_combine(x, v, narrow, y, job->cols, GM_COMBINE_KEEP);
-        at = at + 1 < inner ? at + 1 : 0;
-        turn = turn + 1 < period ? turn + 1 : 0;
-        block = turn > 0 ? block : block + inner < v_rows ? block + inner : 0;
-    }
-}
-
-void GM_LEVEL(gm_cpu_combine_run)(const struct gm_cpu_call *call)
-{
-    struct job job = job_of(call, NULL);
-    job.item_rows = ITEM_FLOATS / job.cols + 1;
-    gm_pool_run(call->pool, gm_size_divide_up(job.rows, job.item_rows), combine_item_run, &job);
-}
 
 static void sum_piece_run(const struct job *job, size_t row, size_t first, size_t count)
 {

@@ -45,52 +45,9 @@ static size_t segment_end(size_t rows, size_t first)
     return rows - first < GM_DOT_SEGMENT ? rows : first + GM_DOT_SEGMENT;
 }
 
-/* Whole tiles have a constant size, so that their chains stay in registers. */
-static inline void add_rows(struct tile *t, const float *x, size_t n, size_t first, size_t last,
-                            size_t size)
-{
-    float chain[TILE];
-    for (size_t i = 0; i < size; i++)
-        chain[i] = t->chain[i];
-    for (size_t row = first; row < last; row++) {
-        for (size_t i = 0; i < size; i++)
-            chain[i] += x[row * n + i];
-    }
-    for (size_t i = 0; i < size; i++)
-        t->chain[i] = chain[i];
-}
-
-static void sum_rows_item(void *ctx, size_t item, size_t thread)
-{
-    (void)thread;
-    const struct columns *o = ctx;
-    size_t column = item * TILE;
-    size_t size = o->n - column < TILE ? o->n - column : TILE;
-    struct tile t;
-    tile_begin(&t);
-    for (size_t first = 0; first < o->rows; first += GM_DOT_SEGMENT) {
-        size_t last = segment_end(o->rows, first);
-        if (size == TILE)
-            add_rows(&t, o->x + column, o->n, first, last, TILE);
-        else
-            add_rows(&t, o->x + column, o->n, first, last, size);
-        tile_close(&t);
-    }
-    tile_store(&t, o->out[0] + column, size);
-}
-
 static size_t tile_count(size_t n)
 {
     return (n + TILE - 1) / TILE;
-}
-
-void GM_LEVEL(gm_cpu_sum_rows_run)(const struct gm_cpu_call *call)
-{
-    struct columns o = {.x = call->in[0],
-                        .out = {call->out[0], NULL},
-                        .rows = (size_t)gm_tensor_rows(call->inputs[0]),
-                        .n = (size_t)gm_tensor_cols(call->inputs[0])};
-    gm_pool_run(call->pool, tile_count(o.n), sum_rows_item, &o);
 }
 
 /* One row's terms dy * h and dy; without a mean h = x * rstd. */

@@ -11,6 +11,7 @@
 
 GM_FAST(attention)
 GM_FAST(attention_grad)
+GM_FAST(chain)
 GM_FAST(conv)
 GM_FAST(conv2d)
 GM_FAST(conv2d_grad_w)
@@ -26,10 +27,8 @@ GM_FAST(sum_squares)
 
 /* Without scratch memory. */
 #define GM_FAST(name) void GM_LEVEL(gm_cpu_##name##_run)(const struct gm_cpu_call *call);
-GM_FAST(activation)
 GM_FAST(adamw)
 GM_FAST(causal_conv)
-GM_FAST(combine)
 GM_FAST(cross_entropy_grad)
 GM_FAST(delta_rule)
 GM_FAST(delta_rule_grad_qk)
@@ -51,7 +50,6 @@ GM_FAST(rope)
 GM_FAST(softmax)
 GM_FAST(sum_axis)
 GM_FAST(sum_channels)
-GM_FAST(sum_rows)
 GM_FAST(unpack_int4)
 #undef GM_FAST
 

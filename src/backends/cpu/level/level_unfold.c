@@ -16,7 +16,7 @@ struct job {
     size_t ins, outs; /* the channels of a group on the side that is unfolded, and on the other */
     size_t taps, group;
     struct gm_phase phase;
-    /* The scratch memory begins with the weights or their gradient, with the input channel last.
+    /* The scratch memory begins with the weights or their gradient, in the order of the terms.
        Then come the taps that meet the phase, and the phase's rows of dx. */
     float *weights, *results; /* These are NULL while the workspace is being measured. */
     uint32_t *met;
@@ -51,13 +51,23 @@ static struct job job_of(const struct gm_cpu_call *call)
 
 /* ---- the operands ---- */
 
+/* Runs are short, so they are copied in moves of fixed sizes, of which the last may overlap. */
 static GM_INLINE void floats_copy(float *restrict to, const float *restrict from, size_t count)
 {
-    size_t i = 0;
-    for (; i + LINE <= count; i += LINE)
-        memcpy(to + i, from + i, LINE * sizeof *to);
-    if (i < count)
-        memcpy(to + i, from + i, (count - i) * sizeof *to);
+    if (count >= LINE) {
+        for (size_t i = 0; i + LINE < count; i += LINE)
+            memcpy(to + i, from + i, LINE * sizeof *to);
+        memcpy(to + count - LINE, from + count - LINE, LINE * sizeof *to);
+        return;
+    }
+    GM_UNROLL
+    for (size_t size = LINE / 2; size > 0; size /= 2) {
+        if (count >= size) {
+            memcpy(to, from, size * sizeof *to);
+            memcpy(to + count - size, from + count - size, size * sizeof *to);
+            return;
+        }
+    }
 }
 
 /* Copies `count` terms, which begin at `channel` of a tap. They may go on through the following
@@ -76,30 +86,52 @@ static void edge_unfold(const struct job *job, struct gm_window_place at, struct
     }
 }
 
+/* Terms that lie side by side in the image, from `channel` of a tap on. */
+struct run {
+    struct gm_phase_tap tap;
+    size_t channel, count;
+};
+
+/* Writes a run for `rows` windows, from `at` on. Only those at the image's edges need care. */
+static void run_unfold(const struct job *job, struct run run, struct gm_window_place at,
+                       size_t rows, float *to, size_t stride)
+{
+    const struct gm_phase *phase = &job->phase;
+    const int64_t step = phase->across.step;
+    const int64_t last = run.tap.col + (int64_t)((run.channel + run.count - 1) / job->ins);
+    const int64_t high = (phase->across.image_size - last + step - 1) / step;
+    const int64_t end = high < phase->across.count ? high : phase->across.count;
+    const size_t pitch = job->ins * job->s.groups;
+    const float *image = (const float *)job->call->in[0] + job->group * job->ins + run.channel;
+    for (size_t count; rows > 0; rows -= count, gm_phase_advance(phase, &at)) {
+        const int64_t pixel = gm_phase_source(phase, at, run.tap);
+        if (pixel < 0 || at.col >= end) {
+            edge_unfold(job, at, run.tap, run.channel, run.count, to);
+            to += stride;
+            count = 1;
+            continue;
+        }
+        const float *from = image + (size_t)pixel * pitch;
+        count = gm_size_min((size_t)(end - at.col), rows);
+        for (size_t i = 0; i < count; i++, to += stride)
+            floats_copy(to, from + i * (size_t)step * pitch, run.count);
+        at.col += (int64_t)count - 1;
+    }
+}
+
 /* Writes rows [first, + rows) and terms [k, + terms) of the unfolded image, row by row. */
 static void rows_unfold(const void *ctx, float *target, size_t stride, size_t first, size_t rows,
                         size_t k, size_t terms)
 {
     const struct job *job = ctx;
-    const struct gm_phase *phase = &job->phase;
     const bool adjacent = !job->back && job->s.groups == 1 && job->s.dilation_w == 1;
-    const size_t pitch = job->ins * job->s.groups;
-    const struct gm_window_place begin = gm_phase_place(phase, first);
-    for (size_t run; terms > 0; terms -= run, k += run, target += run) {
-        const size_t number = job->met[k / job->ins], channel = k % job->ins;
-        const struct gm_phase_tap tap = gm_phase_tap_of(phase, number);
-        run = gm_size_min((adjacent ? job->s.kw - number % job->s.kw : 1) * job->ins - channel,
-                          terms);
-        const int64_t last = tap.col + (int64_t)((channel + run - 1) / job->ins);
-        const float *image = (const float *)job->call->in[0] + job->group * job->ins + channel;
-        struct gm_window_place at = begin;
-        for (size_t i = 0; i < rows; i++, gm_phase_advance(phase, &at)) {
-            const int64_t pixel = gm_phase_source(phase, at, tap);
-            if (pixel >= 0 && at.col * phase->across.step + last < phase->across.image_size)
-                floats_copy(target + i * stride, image + (size_t)pixel * pitch, run);
-            else
-                edge_unfold(job, at, tap, channel, run, target + i * stride);
-        }
+    const struct gm_window_place at = gm_phase_place(&job->phase, first);
+    for (struct run run; terms > 0; terms -= run.count, k += run.count, target += run.count) {
+        const size_t tap = job->met[k / job->ins];
+        const size_t taps = adjacent ? job->s.kw - tap % job->s.kw : 1;
+        run = (struct run){gm_phase_tap_of(&job->phase, tap), k % job->ins,
+                           gm_size_min(taps * job->ins - k % job->ins, terms)};
+        run_unfold(job, run, at, rows, target, stride);
     }
 }
 
@@ -157,23 +189,31 @@ static void copies_run(const struct job *job, void (*copy)(const struct job *, s
         gm_pool_run(job->call->pool, gm_size_divide_up(count, c.each), copies_item_run, &c);
 }
 
-/* Transposes the weights of an output channel into the scratch memory, or their gradient back. */
+/* Puts the weights of an output channel into the order (tap, input channel). */
 static void weights_row_turn(const struct job *job, size_t out)
 {
     const size_t channels = job->s.c / job->s.groups, at = out * channels * job->taps;
-    const float *from = (job->of_weights ? job->weights : (const float *)job->call->in[1]) + at;
-    float *to = (job->of_weights ? (float *)job->call->out[0] : job->weights) + at;
-    const size_t rows = job->of_weights ? channels : job->taps;
-    const size_t cols = job->of_weights ? job->taps : channels;
-    for (size_t i = 0; i < rows; i++) {
-        for (size_t j = 0; j < cols; j++)
-            *to++ = from[j * rows + i];
+    const float *from = (const float *)job->call->in[1] + at;
+    float *to = job->weights + at;
+    for (size_t tap = 0; tap < job->taps; tap++) {
+        for (size_t i = 0; i < channels; i++)
+            *to++ = from[i * job->taps + tap];
     }
 }
 
-static void weights_turn(const struct job *job)
+/* The gradient was computed as (tap, input channel, output channel). This stores the weights of the
+   output channels in one line of the cache. */
+static void gradient_line_turn(const struct job *job, size_t line)
 {
-    copies_run(job, weights_row_turn, job->s.o, job->s.c / job->s.groups * job->taps);
+    const size_t size = job->ins * job->taps, count = gm_size_min(job->s.o - line * LINE, LINE);
+    float *to = (float *)job->call->out[0] + line * LINE * size;
+    for (size_t i = 0; i < job->ins; i++) {
+        for (size_t tap = 0; tap < job->taps; tap++, to++) {
+            const float *from = job->weights + (tap * job->ins + i) * job->s.o + line * LINE;
+            for (size_t out = 0; out < count; out++)
+                to[out * size] = from[out];
+        }
+    }
 }
 
 static void results_row_scatter(const struct job *job, size_t row)
@@ -222,16 +262,16 @@ static size_t taps_list(const struct job *job, bool all)
 
 static void weights_gradient_run(struct job *job)
 {
-    const size_t terms = taps_list(job, true), first = job->group * job->outs;
-    product_run(job, &(struct gm_gemm){.m = job->outs,
-                                       .n = terms,
+    const size_t first = job->group * job->outs;
+    product_run(job, &(struct gm_gemm){.m = taps_list(job, true),
+                                       .n = job->outs,
                                        .k = job->phase.rows,
-                                       .a = {.data = offset(job->call->in[1], first),
-                                             .row_stride = 1,
-                                             .col_stride = job->s.o},
-                                       .b = {.gather = columns_unfold, .gather_ctx = job},
-                                       .c = offset(job->weights, first * terms),
-                                       .c_row_stride = terms});
+                                       .a = {.gather = columns_unfold, .gather_ctx = job},
+                                       .b = {.data = offset(job->call->in[1], first),
+                                             .row_stride = job->s.o,
+                                             .col_stride = 1},
+                                       .c = offset(job->weights, first),
+                                       .c_row_stride = job->s.o});
 }
 
 static void phase_run(struct job *job)
@@ -277,10 +317,11 @@ static void job_run(struct job *job)
     if (job->of_weights) {
         for (job->group = 0; job->group < job->s.groups; job->group++)
             weights_gradient_run(job);
-        weights_turn(job);
+        copies_run(job, gradient_line_turn, gm_size_divide_up(job->s.o, LINE),
+                   LINE * job->ins * job->taps);
         return;
     }
-    weights_turn(job);
+    copies_run(job, weights_row_turn, job->s.o, job->s.c / job->s.groups * job->taps);
     if (job->call->node->int8) {
         int8_run(job);
         return;
