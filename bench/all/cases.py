@@ -1,8 +1,10 @@
 """The rows of bench/all/run: each feature on a small and a large input, with its peers."""
 
+import csv
 import dataclasses
 import itertools
 import json
+import random
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -34,6 +36,27 @@ class Case:
     before: Call = ()  # This makes what the case needs, and is not timed.
 
 
+@dataclasses.dataclass
+class Exported:
+    source: str  # This names a model of transformers, or one of timm's, with its weights' tag.
+    batch: int
+    steps: int = 2  # These are timed, after one more.
+    batch_norm: str | None = None
+
+
+MODELS = {
+    "MiniLM": Exported("sentence-transformers/all-MiniLM-L6-v2", 32, steps=16),
+    "ViT-base": Exported("google/vit-base-patch16-224", 8),
+    "ResNet-18": Exported("resnet18.a1_in1k", 32, batch_norm="frozen"),
+    "ResNet-50": Exported("resnet50.a1_in1k", 16, batch_norm="frozen"),
+    "ResNet-18 with batch norm learning": Exported("resnet18.a1_in1k", 32, batch_norm="learn"),
+    "ConvNeXt-tiny": Exported("convnext_tiny", 16),
+    "MobileNetV3": Exported("mobilenetv3_large_100", 32, batch_norm="learn"),
+}
+INT8 = {"profile": "int8/2"}
+PRECISIONS = {"f32": {}, "int8": INT8, "int8 with f32_forward": INT8 | {"f32_forward": True}}
+
+
 def cpu_has_bf16() -> bool:
     return not {"avx512_bf16", "amx_bf16", "bf16"}.isdisjoint(
         Path("/proc/cpuinfo").read_text().split()
@@ -58,6 +81,17 @@ def manual_records() -> list[dict[str, str]]:
     return [{"question": a, "answer": b} for a, b in itertools.pairwise(texts)]
 
 
+def texts_read(path: Path | None, records: list[dict[str, str]]) -> list[dict[str, Any]]:
+    """Returns short texts with labels: a table's two columns, or else the records' beginnings."""
+    if path is None:
+        starts = (x["question"][: 30 + i * 7 % 90] for i, x in enumerate(itertools.cycle(records)))
+        return [{"text": text, "label": i % 77} for i, text in zip(range(1000), starts)]
+    with path.open(newline="", encoding="utf-8") as file:
+        rows = [{"text": text, "label": label} for text, label in csv.reader(file)][1:]
+    random.Random(0).shuffle(rows)
+    return rows
+
+
 def tokenize(model_folder: str, data: str) -> Figures:
     """The peer of a dry run: Hugging Face's tokenizers on all threads, with no template to run."""
     start = time.monotonic()
@@ -71,8 +105,8 @@ def tokenize(model_folder: str, data: str) -> Figures:
 class Cases:
     """Writes the inputs into the current folder."""
 
-    def __init__(self, model: str, records: list[dict[str, str]]) -> None:
-        self.model, self.records = model, records
+    def __init__(self, model: str, records: list[dict[str, str]], texts: list[Any]) -> None:
+        self.model, self.records, self.texts = model, records, texts
         self.tokenizer = Tokenizer.from_file(f"{model}/tokenizer.json").compile()
         self.half = "BF16" if cpu_has_bf16() else "F16"
 
@@ -197,9 +231,23 @@ class Cases:
             peers = {"tokenizers": ("cases.tokenize", self.model, data)}
             yield Case("dry run", f"{count} chats", ("ours.plan", INTERFACE, job), peers)
 
+    def exported(self) -> Iterator[Case]:
+        count = MODELS["MiniLM"].batch * MODELS["MiniLM"].steps
+        texts = records_write("texts.jsonl", self.texts[:count])
+        for number, (name, model) in enumerate(MODELS.items()):
+            before = (("exported.export", name, texts, f"exported-{number}"),)
+            peers = pytorch("exported.train", name, texts)
+            for precision, settings in PRECISIONS.items():
+                if "f32_forward" in settings and not name.startswith("ResNet"):
+                    continue
+                job = f"exported-{number}/job.json"
+                ours = ("ours.step", INTERFACE, job, OUT, model.steps, settings)
+                size = f"a step of {model.batch} samples"
+                yield Case(f"exported {name} in {precision}", size, ours, peers, before=before)
+
     def __iter__(self) -> Iterator[Case]:
         parts = self.training, self.replays, self.decoding, self.evaluation, self.files
-        return itertools.chain.from_iterable(part() for part in parts)
+        return itertools.chain.from_iterable(part() for part in (*parts, self.exported))
 
 
 def pytorch(*call: Any) -> dict[str, Call]:

@@ -37,6 +37,28 @@ def train(interface: str, job: str, out: str) -> Figures:
     return Figures(time.monotonic() - start, [result["loss_first"], result["loss_last"]])
 
 
+def step(interface: str, job: str, out: str, steps: int, settings: dict[str, Any]) -> Figures:
+    """Returns the mean time of the steps that follow the first, from the arrival of their events."""
+    settings = {**settings, "train.steps": steps + 1, "train.shards": 1}
+    events: list[tuple[float, float]] = []
+
+    def listen(event: Any) -> None:
+        if event["event"] == "step":
+            events.append((time.monotonic(), event["loss"]))
+
+    if interface == "command":
+        command = command_of("train", job, out=out, json=True)
+        command += [f"--set={name}={json.dumps(value)}" for name, value in settings.items()]
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as child:
+            for line in child.stdout or ():
+                listen(json.loads(line))
+        if child.returncode != 0:
+            raise subprocess.CalledProcessError(child.returncode, command)
+    else:
+        gradmill.train(job, out=out, set=settings, device="cpu", progress=False, on_event=listen)
+    return Figures((events[steps][0] - events[0][0]) / steps, [events[0][1]])
+
+
 def plan(interface: str, job: str) -> Figures:
     start = time.monotonic()
     if interface == "command":
