@@ -261,7 +261,7 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
                     "pay: lease %zu was delivered in time and is not paid%s", index,
                     faults->jobs[lease->job].cancelled != 0 ? ", and its job was cancelled" : "");
     /* A worker whose audit had passed before the failover does not ask again, so it never hears the
-       refusal (docs/reference/broker.md, "Missing blobs"). */
+       refusal (docs/internals/market.md, "Missing blobs"). */
     if (delivered && refused == 0) {
         faults->counts[GM_FAULTS_UNPAID_UNTOLD]++;
         return;
