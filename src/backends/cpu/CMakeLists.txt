@@ -41,7 +41,7 @@ set(GM_CPU_LEVEL_SOURCES level/level_chain.c level/level_attention.c level/level
     level/level_optimizer.c level/level_permute.c level/level_pool.c level/level_random.c level/level_softmax.c
     level/level_squares.c level/level_table.c level/level_tc.c)
 list(APPEND GM_CPU_LEVEL_SOURCES level/level_channels.c level/level_matvec.c level/level_matvec_attention.c
-  level/level_unfold.c)
+  level/level_unfold.c level/level_window.c)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   set_source_files_properties(level/level_matmul.c level/level_matvec.c PROPERTIES COMPILE_OPTIONS
     "$<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:NAME>,gm_cpu_level_scalar>>:-mf16c>")

@@ -19,6 +19,8 @@ enum {
     SHARED_LINES_MIN = 4 * LINES,
     ITEMS_PER_THREAD = 4,
     SERIAL_WORK_MAX = 1 << 20,
+    CACHE_LINE = 64,
+    AHEAD_LINES_MAX = 48, /* A longer burst of prefetches would stall the CPU. */
 };
 static_assert(GM_DOT_SEGMENT % PASS_BLOCKS == 0, "segments end where passes do");
 static_assert(GM_DOT_SEGMENT == GM_GEMM_SEGMENT, "c may be the addend up to the shortest pass");
@@ -29,7 +31,7 @@ struct job {
     const struct gm_gemm_level *level;
     const struct gm_gemm *gemm;
     bool owns_rows; /* whether B is the shared operand, rather than A */
-    size_t shared_lines, own_lines;
+    size_t shared_lines, own_lines, thread_count;
     uint8_t *shared_area, *own_areas;
     /* The m by n sums of the segments of K finished so far. Where a pass is a whole segment, C is
        not needed for partial sums, and holds these. */
@@ -183,8 +185,29 @@ static void tile_rows_prefetch(const struct gm_gemm *gemm, const float *matrix, 
     }
 }
 
+/* What a thread will probably quantize next. It is fetched from memory bit by bit while the thread
+   multiplies, since the copy would otherwise wait for most of its lines. */
+struct ahead {
+    uintptr_t row;
+    size_t row_stride_bytes, row_bytes, at_bytes;
+    size_t left, each; /* cache lines in all, and for one block of a tile */
+};
+
+static void ahead_prefetch(struct ahead *ahead)
+{
+    for (size_t count = gm_size_min(ahead->each, ahead->left); count > 0; count--, ahead->left--) {
+        __builtin_prefetch((const void *)(ahead->row + ahead->at_bytes), 0, 2);
+        ahead->at_bytes += CACHE_LINE;
+        if (ahead->at_bytes >= ahead->row_bytes) {
+            ahead->at_bytes = 0;
+            ahead->row += ahead->row_stride_bytes;
+        }
+    }
+}
+
 /* Multiplies 32 rows by 32 columns for the current pass. `a` and `b` are their first panels. */
-static void tile_run(const struct job *job, size_t row, void *a, size_t col, void *b)
+static void tile_run(const struct job *job, size_t row, void *a, size_t col, void *b,
+                     struct ahead *next)
 {
     const struct gm_gemm *gemm = job->gemm;
     const size_t rows = gm_size_min(gemm->m - row, LINES), cols = gm_size_min(gemm->n - col, LINES);
@@ -204,6 +227,7 @@ static void tile_run(const struct job *job, size_t row, void *a, size_t col, voi
         tile_rows_prefetch(gemm, gemm->c, row + block * ahead, ahead, col);
         if (gemm->addend != NULL)
             tile_rows_prefetch(gemm, gemm->addend, row + block * ahead, ahead, col);
+        ahead_prefetch(next);
         job->kernels->multiply(panel_at(job, a, 0, block), panel_at(job, b, 0, block),
                                gm_int8_is_half(terms_from(job, block)), is_first ? ZEROS : *chains,
                                is_first ? 0 : LINES, chains);
@@ -244,6 +268,27 @@ static struct part part_of(size_t lines, size_t parts, size_t index)
                          gm_size_min((index + 1) * panels / parts * LINES, lines)};
 }
 
+/* Describes the own lines of work item `index`, to be fetched during so many tiles. */
+static struct ahead ahead_of(const struct job *job, size_t index, size_t tiles)
+{
+    const struct gm_gemm_operand *from = job->owns_rows ? &job->gemm->a : &job->gemm->b;
+    if (from->gather != NULL || index >= job->own_parts * job->shared_parts)
+        return (struct ahead){0};
+    const struct part own = part_of(job->own_lines, job->own_parts, index / job->shared_parts);
+    const size_t line_stride = job->owns_rows ? from->row_stride : from->col_stride;
+    const size_t k_stride = job->owns_rows ? from->col_stride : from->row_stride;
+    const size_t terms = gm_size_min(terms_from(job, 0), job->block_count * GM_INT8_BLOCK);
+    const size_t lines = own.end - own.first;
+    struct ahead ahead = {.row = (uintptr_t)(from->data + own.first * line_stride +
+                                             job->block_first * GM_INT8_BLOCK * k_stride),
+                          .row_stride_bytes = gm_size_max(line_stride, k_stride) * sizeof(float),
+                          .row_bytes = (k_stride == 1 ? terms : lines) * sizeof(float)};
+    ahead.left = (k_stride == 1 ? lines : terms) * gm_size_divide_up(ahead.row_bytes, CACHE_LINE);
+    ahead.each =
+        gm_size_min(gm_size_divide_up(ahead.left, tiles * job->block_count), AHEAD_LINES_MAX);
+    return ahead;
+}
+
 static void item_run(void *ctx, size_t index, size_t thread_index)
 {
     const struct job *job = ctx;
@@ -257,14 +302,17 @@ static void item_run(void *ctx, size_t index, size_t thread_index)
             quantize(job, job->owns_rows, j, block,
                      panel_at(job, own_area, (j - own.first) / LINES, block));
     }
+    struct ahead next = ahead_of(job, index + job->thread_count,
+                                 gm_size_divide_up(own.end - own.first, LINES) *
+                                     gm_size_divide_up(shared.end - shared.first, LINES));
     for (size_t i = shared.first; i < shared.end; i += LINES) {
         void *shared_panel = panel_at(job, job->shared_area, i / LINES, 0);
         for (size_t j = own.first; j < own.end; j += LINES) {
             void *own_panel = panel_at(job, own_area, (j - own.first) / LINES, 0);
             if (job->owns_rows)
-                tile_run(job, j, own_panel, i, shared_panel);
+                tile_run(job, j, own_panel, i, shared_panel, &next);
             else
-                tile_run(job, i, shared_panel, j, own_panel);
+                tile_run(job, i, shared_panel, j, own_panel, &next);
         }
     }
     const struct part rows = job->owns_rows ? own : shared, cols = job->owns_rows ? shared : own;
@@ -320,6 +368,7 @@ void gm_int8_run(const struct gm_int8_kernels *kernels, const struct gm_gemm_lev
         pool = NULL;
     const size_t threads = gm_pool_thread_count(pool);
     job.level = level;
+    job.thread_count = threads;
     job.shared_area = workspace;
     job.own_areas = job.shared_area + shared_area_bytes(&job);
     job.totals =

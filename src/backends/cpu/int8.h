@@ -41,10 +41,11 @@ struct gm_int8_kernels {
     void (*multiply)(const struct gm_int8_panel *a, const struct gm_int8_panel *b, bool half,
                      const float *from, size_t from_stride,
                      float chains[GM_INT8_LINES][GM_INT8_LINES]);
-    /* Does the same for rows of A that lie in any panels, as the pixels of a convolution do. */
-    void (*multiply_lines)(const gm_int8_line a[GM_INT8_LINES], const struct gm_int8_panel *b,
-                           bool half, const float *from, size_t from_stride,
-                           float chains[GM_INT8_LINES][GM_INT8_LINES]);
+    /* Does the same for rows of A that lie in any panels, as the pixels of a convolution do. They
+       are `offset` bytes behind those in `a`. */
+    void (*multiply_lines)(const gm_int8_line a[GM_INT8_LINES], size_t offset,
+                           const struct gm_int8_panel *b, bool half, const float *from,
+                           size_t from_stride, float chains[GM_INT8_LINES][GM_INT8_LINES]);
     /* Stores x + chains in `to`, with the canonical bits for any NaN. `to` may be either of them.
        The strides are those of the rows, in floats. */
     void (*add)(float *to, size_t to_stride, float chains[GM_INT8_LINES][GM_INT8_LINES],

@@ -104,20 +104,31 @@ static void tile_lines_find(const struct job *job, size_t row, gm_int8_line *lin
     }
 }
 
-static void tile_store(const struct job *job, size_t row, size_t col, float chains[LINES][LINES])
+/* Finds where the rows of a tile go, and prefetches them. */
+static void tile_targets_find(const struct job *job, size_t row, size_t col, size_t targets[LINES])
+{
+    struct gm_window_place at = gm_phase_place(&job->phase, row);
+    for (size_t i = 0; i < LINES; i++, gm_phase_advance(&job->phase, &at)) {
+        targets[i] = gm_phase_target(&job->phase, at) * job->outs + col;
+        const uintptr_t address = (uintptr_t)job->conv->result + targets[i] * sizeof(float);
+        __builtin_prefetch((const void *)address, 0, 2);
+        __builtin_prefetch((const void *)(address + 64), 0, 2);
+    }
+}
+
+static void tile_store(const struct job *job, size_t row, size_t col, const size_t *targets,
+                       float chains[LINES][LINES])
 {
     static const float ZEROS[LINES];
     const struct gm_int8_conv *conv = job->conv;
-    const struct gm_phase *phase = &job->phase;
-    const size_t rows = gm_size_min(phase->rows - row, LINES);
+    const size_t rows = gm_size_min(job->phase.rows - row, LINES);
     const size_t cols = gm_size_min(job->outs - col, LINES);
-    const size_t run = phase->down.spread * phase->across.spread == 1 ? rows : 1;
-    struct gm_window_place at = gm_phase_place(phase, row);
+    const size_t run = job->phase.down.spread * job->phase.across.spread == 1 ? rows : 1;
     if (conv->bias != NULL)
         conv->kernels->add(*chains, LINES, chains, ZEROS, 0, rows, cols);
-    for (size_t i = 0; i < rows; i += run, gm_phase_advance(phase, &at))
-        conv->kernels->add(conv->result + gm_phase_target(phase, at) * job->outs + col, job->outs,
-                           chains + i, conv->bias != NULL ? conv->bias + col : ZEROS, 0, run, cols);
+    for (size_t i = 0; i < rows; i += run)
+        conv->kernels->add(conv->result + targets[i], job->outs, chains + i,
+                           conv->bias != NULL ? conv->bias + col : ZEROS, 0, run, cols);
 }
 
 /* `from` is what the chains of all rows begin with. */
@@ -127,20 +138,20 @@ static void tile_run(const struct job *job, const gm_int8_line *lines, size_t ro
     const struct gm_int8_kernels *kernels = job->conv->kernels;
     const size_t first = col / LINES * job->taps * job->blocks;
     alignas(64) float chains[LINES][LINES];
+    size_t targets[LINES];
+    tile_targets_find(job, row, col, targets);
     for (size_t tap = 0; tap < job->taps; tap++, lines += LINES) {
         for (size_t block = 0; lines[0] != NULL && block < job->blocks; block++) {
-            gm_int8_line a[LINES];
-            for (size_t i = 0; i < LINES; i++)
-                a[i] = lines[i] + block * kernels->panel_bytes;
             kernels->multiply_lines(
-                a, panel_at(job, job->weights_at, first + tap * job->blocks + block),
+                lines, block * kernels->panel_bytes,
+                panel_at(job, job->weights_at, first + tap * job->blocks + block),
                 gm_int8_is_half(terms_from(job, block)), from, from == *chains ? LINES : 0, chains);
             from = *chains;
         }
     }
     for (size_t i = 0; from != *chains && i < (size_t)LINES * LINES; i++)
         chains[i / LINES][i % LINES] = from[i % LINES];
-    tile_store(job, row, col, chains);
+    tile_store(job, row, col, targets, chains);
 }
 
 /* A tap that misses the phase multiplies zeros, which leaves a trace only where its scale is

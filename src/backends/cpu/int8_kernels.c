@@ -101,17 +101,20 @@ static GM_INLINE uintptr_t prefetch_start(const struct gm_int8_panel *a,
     return (uintptr_t)(quarter < 2 ? a : b) + PANEL_BYTES + quarter % 2 * (PANEL_BYTES / 2);
 }
 
-/* The left operand is a panel, or if that is NULL, lines of any panels. */
+/* The left operand is a panel, or if that is NULL, the lines that lie `offset` bytes behind
+   `lines`. */
 struct left {
     const struct gm_int8_panel *panel;
     const gm_int8_line *lines;
+    size_t offset;
 };
 
 /* Reads the word of a line that lies `offset` bytes into its panel. */
 static GM_INLINE uint32_t left_word(struct left a, size_t row, size_t offset)
 {
     uint32_t word;
-    memcpy(&word, (a.panel != NULL ? gm_int8_line_of(a.panel, row) : a.lines[row]) + offset,
+    memcpy(&word,
+           (a.panel != NULL ? gm_int8_line_of(a.panel, row) : a.lines[row] + a.offset) + offset,
            sizeof word);
     return word;
 }
@@ -191,10 +194,11 @@ static __attribute__((nonnull)) void panels_multiply(const struct gm_int8_panel 
     multiply((struct left){.panel = a}, b, half, from, from_stride, chains);
 }
 
-static void lines_multiply(const gm_int8_line a[LINES], const struct gm_int8_panel *b, bool half,
-                           const float *from, size_t from_stride, float chains[LINES][LINES])
+static void lines_multiply(const gm_int8_line a[LINES], size_t offset,
+                           const struct gm_int8_panel *b, bool half, const float *from,
+                           size_t from_stride, float chains[LINES][LINES])
 {
-    multiply((struct left){.lines = a}, b, half, from, from_stride, chains);
+    multiply((struct left){.lines = a, .offset = offset}, b, half, from, from_stride, chains);
 }
 
 static GM_INLINE void rows_add(float *to, size_t to_stride, float chains[LINES][LINES],

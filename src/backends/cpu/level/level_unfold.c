@@ -343,7 +343,7 @@ void GM_LEVEL(gm_cpu_conv_run)(const struct gm_cpu_call *call)
 {
     struct job job = job_of(call);
     if (is_by_channels(&job))
-        GM_LEVEL(gm_cpu_depthwise_run)(call);
+        GM_LEVEL(gm_cpu_window_run)(call);
     else
         job_run(&job);
 }
@@ -354,7 +354,7 @@ size_t GM_LEVEL(gm_cpu_conv_scratch)(const struct gm_cpu_call *call)
     sizes.in[0] = NULL;
     struct job job = job_of(&sizes);
     if (is_by_channels(&job))
-        return GM_LEVEL(gm_cpu_depthwise_scratch)(call);
+        return GM_LEVEL(gm_cpu_window_scratch)(call);
     job_run(&job);
     return job.workspace_at * sizeof(float) + job.workspace_bytes;
 }
