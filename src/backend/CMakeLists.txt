@@ -14,7 +14,7 @@ gm_library(NAME gm_backend FOLDER backend
     lower/lower_gpu_rows.c lower/lower_gpu_tensor.c lower/lower_hash.c lower/lower_image.c lower/lower_int8.c
     lower/lower_loss.c lower/lower_move.c lower/lower_norm.c lower/lower_optimizer.c lower/lower_reduce.c
     lower/lower_slices.c lower/lower_tuned.c lower/lower_vector.c lower/lower_vector_attention.c
-    lower/lower_vector_columns.c lower/lower_vector_image.c lower/lower_vector_map.c
+    lower/lower_vector_columns.c lower/lower_vector_map.c
     selftest/selftest.c selftest/selftest_answers.c selftest/selftest_fast.c selftest/selftest_int8.c
     selftest/selftest_roots.c selftest/selftest_tensor.c selftest/selftest_trial.c selftest/tc_vectors.c
     ${GM_CPU_KERNEL_OBJECTS}

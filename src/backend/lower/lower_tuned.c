@@ -23,13 +23,8 @@ static tuned_rule *const VECTOR_RULES[GM_OP_LIMIT] = {
     [GM_OP_MATMUL] = gm_lower_vector_matmul,
     [GM_OP_ATTENTION] = gm_lower_vector_attention,
     [GM_OP_ATTENTION_GRAD] = gm_lower_vector_attention_grad,
-    [GM_OP_CONV2D] = gm_lower_vector_conv2d,
-    [GM_OP_CONV2D_GRAD_X] = gm_lower_vector_conv2d_grad_x,
-    [GM_OP_CONV2D_GRAD_W] = gm_lower_vector_conv2d_grad_w,
     [GM_OP_SUM_ROWS] = gm_lower_vector_sum_rows,
     [GM_OP_LAYERNORM_GRAD_W] = gm_lower_vector_layernorm_grad_w,
-    [GM_OP_MAX_POOL2D] = gm_lower_vector_max_pool2d,
-    [GM_OP_MAX_POOL2D_GRAD] = gm_lower_vector_max_pool2d_grad,
 };
 
 static tuned_rule *rule_of(const struct gm_tuning *tuning, enum gm_op op)

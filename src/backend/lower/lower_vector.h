@@ -8,11 +8,6 @@
 bool gm_lower_vector_matmul(const struct gm_tuning *tuning, struct gm_lowering *l);
 bool gm_lower_vector_attention(const struct gm_tuning *tuning, struct gm_lowering *l);
 bool gm_lower_vector_attention_grad(const struct gm_tuning *tuning, struct gm_lowering *l);
-bool gm_lower_vector_conv2d(const struct gm_tuning *tuning, struct gm_lowering *l);
-bool gm_lower_vector_conv2d_grad_x(const struct gm_tuning *tuning, struct gm_lowering *l);
-bool gm_lower_vector_conv2d_grad_w(const struct gm_tuning *tuning, struct gm_lowering *l);
-bool gm_lower_vector_max_pool2d(const struct gm_tuning *tuning, struct gm_lowering *l);
-bool gm_lower_vector_max_pool2d_grad(const struct gm_tuning *tuning, struct gm_lowering *l);
 bool gm_lower_vector_sum_rows(const struct gm_tuning *tuning, struct gm_lowering *l);
 bool gm_lower_vector_layernorm_grad_w(const struct gm_tuning *tuning, struct gm_lowering *l);
 /* Any elementwise operation. */
