@@ -1,6 +1,5 @@
-/* A tile of a convolution's product (conv.h): the text that conv_128.cl, conv_64.cl and conv_32.cl
-   make their kernels of. It has no include guard; each of them gives first what tile_text.h asks
-   for, but for where y lies.
+/* A tile of a convolution's product (conv.h): the text that conv_64.cl makes its kernel of. It has
+   no include guard; that file gives first what tile_text.h asks for, but for where y lies.
 
    An item fetches whole columns of b, so that its neighbours' elements are neighbours in memory and
    all ask for the same k. Where that lies is worked out once per step, by a few items for all. */

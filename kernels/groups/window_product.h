@@ -9,7 +9,8 @@
    A phase has the pixels that the same taps meet under the strides. The grid is (tiles, groups *
    parts), where a part is a phase of grad_x, or a segment of grad_w, which writes (segments,
    weights). Every index gives offsets that only have to be added, so the host keeps all tensors
-   below 2^31 elements. */
+   below 2^31 elements. The host also transposes the weights that a pass reads to (columns, terms),
+   so that both operands are read along their channels. */
 #ifndef GM_KERNELS_GROUPS_WINDOW_PRODUCT_H
 #define GM_KERNELS_GROUPS_WINDOW_PRODUCT_H
 
@@ -69,22 +70,24 @@ GM_FN struct gm_wp_phase gm_wp_phase(gm_u32 first, gm_u32 size, gm_u32 taps, gm_
     return p;
 }
 
-/* One item of the group calls this. */
+/* One item of the group calls this. A tile has `width` columns. If the convolution is `depthwise`,
+   they run across all groups, and the terms are those of the first group. */
 GM_FN void gm_wp_begin(GM_LOCAL_MEM struct gm_wp *p, struct gm_window s, gm_u32 samples,
-                       gm_u32 pass, gm_u32 tile, gm_u32 grid_row)
+                       gm_u32 pass, gm_u32 width, gm_u32 depthwise, gm_u32 tile, gm_u32 grid_row)
 {
-    const gm_u32 part = grid_row / s.groups, positions = samples * s.oh * s.ow;
+    const gm_u32 apart = depthwise ? 1 : s.groups; /* The grid has a row for so many groups. */
+    const gm_u32 part = grid_row / apart, positions = samples * s.oh * s.ow;
     const gm_u32 channels = s.c / s.groups, window = s.kh * s.kw * channels;
     const gm_u32 back = pass == GM_WINDOW_GRAD_X, of_weights = pass == GM_WINDOW_GRAD_W;
     p->s = s;
     p->pass = pass;
-    p->group = grid_row % s.groups;
+    p->group = grid_row % apart;
     p->channels = channels;
     p->outputs = s.o / s.groups;
     p->h = back ? s.oh : s.h;
     p->w = back ? s.ow : s.w;
     p->m = of_weights ? window : positions;
-    p->n = back ? channels : p->outputs;
+    p->n = (back ? s.c : s.o) / apart;
     p->k_first = of_weights ? part * GM_DOT_SEGMENT : 0;
     p->k_last = of_weights ? p->k_first + GM_DOT_SEGMENT : window;
     if (of_weights) {
@@ -98,9 +101,9 @@ GM_FN void gm_wp_begin(GM_LOCAL_MEM struct gm_wp *p, struct gm_window s, gm_u32 
         p->k_last = p->down.tap_count * p->across.tap_count * p->outputs;
     }
     /* Tiles of the same rows follow each other, and share the image in the cache. */
-    const gm_u32 across = (p->n + GM_WP_COLS - 1) / GM_WP_COLS;
+    const gm_u32 across = (p->n + width - 1) / width;
     p->place.row = tile / across * GM_WP_ROWS;
-    p->place.col = tile % across * GM_WP_COLS;
+    p->place.col = tile % across * width;
 }
 
 GM_FN struct gm_wp_index gm_wp_position(GM_LOCAL_MEM const struct gm_wp *p, gm_u32 i)
@@ -116,8 +119,9 @@ GM_FN struct gm_wp_index gm_wp_tap(GM_LOCAL_MEM const struct gm_wp *p, gm_u32 i)
 {
     const gm_u32 tap = i / p->channels, channel = i % p->channels;
     const gm_u32 row = tap / p->s.kw * p->s.dilation_h, col = tap % p->s.kw * p->s.dilation_w;
+    const gm_u32 weight = p->pass == GM_WINDOW_GRAD_W ? channel * p->s.kh * p->s.kw + tap : i;
     const struct gm_wp_index at = {(row * p->w + col) * p->s.c + p->group * p->channels + channel,
-                                   row, col, channel * p->s.kh * p->s.kw + tap};
+                                   row, col, weight};
     return at;
 }
 
@@ -134,7 +138,7 @@ GM_FN struct gm_wp_index gm_wp_pixel(GM_LOCAL_MEM const struct gm_wp *p, gm_u32 
 
 GM_FN struct gm_wp_index gm_wp_tap_back(GM_LOCAL_MEM const struct gm_wp *p, gm_u32 k)
 {
-    const gm_u32 tap = k / p->outputs, out = p->group * p->outputs + k % p->outputs;
+    const gm_u32 tap = k / p->outputs, out = k % p->outputs;
     const gm_u32 i = p->down.tap_first + tap / p->across.tap_count * p->down.tap_step;
     const gm_u32 j = p->across.tap_first + tap % p->across.tap_count * p->across.tap_step;
     /* Both numbers of a difference leave the same remainder. */
@@ -142,8 +146,8 @@ GM_FN struct gm_wp_index gm_wp_tap_back(GM_LOCAL_MEM const struct gm_wp *p, gm_u
         (p->down.first + p->s.pad_h) / p->s.stride_h - i * p->s.dilation_h / p->s.stride_h;
     const gm_u32 col =
         (p->across.first + p->s.pad_w) / p->s.stride_w - j * p->s.dilation_w / p->s.stride_w;
-    const struct gm_wp_index at = {(row * p->w + col) * p->s.o + out, row, col,
-                                   (out * p->channels * p->s.kh + i) * p->s.kw + j};
+    const struct gm_wp_index at = {(row * p->w + col) * p->s.o + p->group * p->outputs + out, row,
+                                   col, (i * p->s.kw + j) * p->outputs + out};
     return at;
 }
 
@@ -171,23 +175,23 @@ GM_FN struct gm_wp_index gm_wp_row(GM_LOCAL_MEM const struct gm_wp *p, gm_u32 i)
 GM_FN struct gm_wp_column gm_wp_column(GM_LOCAL_MEM const struct gm_wp *p, gm_u32 j)
 {
     const gm_u32 within = j < p->n ? j : p->n - 1, number = p->group * p->n + within;
-    const gm_u32 taps = p->s.kh * p->s.kw, weights = number * p->channels * taps;
-    const struct gm_wp_column at = {p->pass == GM_WINDOW_GRAD_X   ? within * taps
-                                    : p->pass == GM_WINDOW_GRAD_W ? number
-                                                                  : weights,
+    const gm_u32 weights =
+        number * p->s.kh * p->s.kw * (p->pass == GM_WINDOW_GRAD_X ? p->outputs : p->channels);
+    const struct gm_wp_column at = {p->pass == GM_WINDOW_GRAD_W ? number : weights,
                                     p->pass == GM_WINDOW_GRAD_W ? weights : number};
     return at;
 }
 
 /* A kernel with GM_WP_PARAMS and at least GM_WP_ROWS items begins with this, and fills `p`. */
-#define GM_WP_BEGIN(p)                                                                             \
+#define GM_WP_BEGIN(p, width, depthwise)                                                           \
     if (GM_LOCAL_ID == 0) {                                                                        \
         const struct gm_window given = {GM_WINDOW_GIVEN};                                          \
         (p).left = left;                                                                           \
         (p).right = right;                                                                         \
         (p).bias = bias;                                                                           \
         (p).y = y;                                                                                 \
-        gm_wp_begin(&(p), given, samples, pass, (gm_u32)GM_GROUP(0), (gm_u32)GM_GROUP(1));         \
+        gm_wp_begin(&(p), given, samples, pass, width, depthwise, (gm_u32)GM_GROUP(0),             \
+                    (gm_u32)GM_GROUP(1));                                                          \
     }                                                                                              \
     GM_BARRIER();                                                                                  \
     if (GM_LOCAL_ID < GM_WP_ROWS)                                                                  \
@@ -195,12 +199,18 @@ GM_FN struct gm_wp_column gm_wp_column(GM_LOCAL_MEM const struct gm_wp *p, gm_u3
     if (GM_LOCAL_ID < GM_WP_COLS)                                                                  \
     (p).columns[GM_LOCAL_ID] = gm_wp_column(&(p), (p).place.col + GM_LOCAL_ID)
 
+/* Whether a row and a term meet inside the image, and not on its padding. */
+GM_FN bool gm_wp_meet(GM_LOCAL_MEM const struct gm_wp *p, struct gm_wp_index at,
+                      struct gm_wp_index term)
+{
+    return at.row + term.row < p->h && at.col + term.col < p->w;
+}
+
 /* These three take rows and columns within the tile. */
 GM_FN float gm_wp_left(GM_LOCAL_MEM const struct gm_wp *p, gm_u32 row, struct gm_wp_index term)
 {
     const struct gm_wp_index at = p->rows[row];
-    return at.row + term.row < p->h && at.col + term.col < p->w ? p->left[at.offset + term.offset]
-                                                                : 0.0f;
+    return gm_wp_meet(p, at, term) ? p->left[at.offset + term.offset] : 0.0f;
 }
 
 GM_FN float gm_wp_right(GM_LOCAL_MEM const struct gm_wp *p, gm_u32 col, struct gm_wp_index term)

@@ -58,7 +58,7 @@ GM_GROUP_KERNEL(128) void gm_k_window_tiles(GM_WP_PARAMS)
     GM_LOCAL struct gm_wp p;
     const struct gm_tile_place corner = {0, 0};
     const gm_u32 item = GM_LOCAL_ID;
-    GM_WP_BEGIN(p);
+    GM_WP_BEGIN(p, GM_WP_COLS, 0);
     const gm_u32 end = p.k_last;
     gm_u32 first = p.k_first;
     do { /* A phase that no tap meets gets zeros. */

@@ -185,16 +185,13 @@ static struct lowering convolution(enum gm_op op, uint64_t batch, uint64_t chann
     return l;
 }
 
-Test(lower_gpu, a_convolution_takes_tiles_of_as_many_channels_as_it_has)
+Test(lower_gpu, a_convolution_with_many_tiles_takes_one_launch)
 {
     struct lowering many = convolution(GM_OP_CONV2D, 64, 256, 28);
     cr_assert_eq(many.lowered.launch_count, 1);
-    cr_assert_eq(many.lowered.launches[0].kernel, GM_KERNEL_conv_128);
-    cr_assert_eq(many.lowered.launches[0].count, 2 * 64 * 28 * 28 / 128);
-    struct lowering few = convolution(GM_OP_CONV2D, 64, 16, 28);
-    cr_assert_eq(few.lowered.launches[0].kernel, GM_KERNEL_conv_32);
+    cr_assert_eq(many.lowered.launches[0].kernel, GM_KERNEL_conv_64);
+    cr_assert_eq(many.lowered.launches[0].count, 4 * 64 * 28 * 28 / 128);
     gm_program_free(many.program);
-    gm_program_free(few.program);
 }
 
 Test(lower_gpu, the_gradient_of_a_convolutions_weights_is_split_over_segments)

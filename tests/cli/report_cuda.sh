@@ -62,7 +62,7 @@ while read -r capability kernel cases; do
 done <<END
 75 gelu_fours gelu
 75 matmul_64_nn matmul
-75 conv_32 conv2d
+75 conv_64 conv2d
 75 attention_tile_64 attention
 75 rmsnorm_lanes rmsnorm
 75 cross_entropy_lanes cross_entropy

@@ -318,9 +318,7 @@ static uint64_t flops_of(const struct launch *l)
         return attention_flops(l, 17);
     case GM_KERNEL_tensor_attention_grad_kv_512:
         return attention_flops(l, 26);
-    case GM_KERNEL_conv_128:
     case GM_KERNEL_conv_64:
-    case GM_KERNEL_conv_32:
         return conv2d_flops(l);
     case GM_KERNEL_window_tiles:
     case GM_KERNEL_tensor_window_tiles:

@@ -66,16 +66,16 @@ void gm_lower_max_pool_grad(struct gm_lowering *l)
 
 /* ---- GPUs ---- */
 
-enum { TILE_ROWS = 128, TILE_COLS = 64, REACH_MAX = 1 << 29 };
+enum { TILE_ROWS = 128, TILE_COLS = 64, DEPTHWISE_COLS = 32, REACH_MAX = 1 << 29 };
 
-/* The kernels compute offsets in 32 bits. A depthwise convolution has no products to share. */
+/* The kernels compute offsets in 32 bits. */
 static bool suits_tiles(const struct gm_lowering *l, const struct gm_window *s)
 {
     const uint64_t most = gm_u64_max(gm_tensor_count(l->inputs[0]), gm_tensor_count(l->inputs[1]));
     return gm_u64_max(most, gm_tensor_count(l->outputs)) < UINT64_C(1) << 31 &&
            (uint64_t)s->kh * s->dilation_h < REACH_MAX &&
            (uint64_t)s->kw * s->dilation_w < REACH_MAX && s->stride_h <= s->h &&
-           s->stride_w <= s->w && (s->groups == 1 || s->groups < s->c);
+           s->stride_w <= s->w;
 }
 
 bool gm_lower_gpu_conv(const struct gm_tuning *, struct gm_lowering *l)
@@ -93,12 +93,22 @@ bool gm_lower_gpu_conv(const struct gm_tuning *, struct gm_lowering *l)
     const uint64_t parts = back ? (uint64_t)s.stride_h * s.stride_w : of_weights ? segments : 1;
     const bool splits = of_weights && segments > 1;
     const uint64_t scratch = splits ? gm_lower_scratch_new(l, segments * count) : 0;
-    gm_lower_launch(l, l->node->tc != 0 ? GM_KERNEL_tensor_window_tiles : GM_KERNEL_window_tiles,
-                    gm_u64_divide_up(rows, TILE_ROWS) *
-                        gm_u64_divide_up((back ? s.c : s.o) / s.groups, TILE_COLS),
-                    s.groups * parts);
-    for (uint32_t i = 0; i < 3; i++)
-        gm_lower_in(l, i < l->node->input_count ? i : 0);
+    /* The weights get the channels that are summed last, unless they have them there already. */
+    const uint64_t summed = (back ? s.o : s.c) / s.groups;
+    const uint64_t others = (uint64_t)s.kh * s.kw * (back ? s.c / s.groups : 1);
+    const bool turns = !of_weights && summed > 1 && others > 1;
+    const uint64_t turned = turns ? gm_lower_gpu_transposed(l, 1, summed, others) : 0;
+    const uint64_t row_tiles = gm_u64_divide_up(rows, TILE_ROWS), cols = back ? s.c : s.o;
+    if (s.groups > 1 && s.groups == s.c)
+        gm_lower_launch(l, GM_KERNEL_window_depthwise,
+                        row_tiles * gm_u64_divide_up(cols, DEPTHWISE_COLS), parts);
+    else
+        gm_lower_launch(l,
+                        l->node->tc != 0 ? GM_KERNEL_tensor_window_tiles : GM_KERNEL_window_tiles,
+                        row_tiles * gm_u64_divide_up(cols / s.groups, TILE_COLS), s.groups * parts);
+    gm_lower_in(l, 0);
+    turns ? gm_lower_scratch(l, turned) : gm_lower_in(l, 1);
+    gm_lower_in(l, biased ? 2 : 0);
     if (splits)
         gm_lower_scratch(l, scratch);
     else

@@ -48,8 +48,8 @@ static gm_lower_gpu_rule *const RULES[GM_OP_LIMIT] = {
     [GM_OP_CONV_GRAD_X] = gm_lower_gpu_conv,
     [GM_OP_CONV_GRAD_W] = gm_lower_gpu_conv,
     [GM_OP_CONV2D] = gm_lower_gpu_conv2d,
-    [GM_OP_CONV2D_GRAD_X] = gm_lower_gpu_conv2d_grad_x,
-    [GM_OP_CONV2D_GRAD_W] = gm_lower_gpu_conv2d_grad_w,
+    [GM_OP_CONV2D_GRAD_X] = gm_lower_gpu_conv2d,
+    [GM_OP_CONV2D_GRAD_W] = gm_lower_gpu_conv2d,
 };
 
 /* The same of nodes whose products add up as the device's tensor cores add. */
@@ -62,9 +62,9 @@ static gm_lower_gpu_rule *const TENSOR_RULES[GM_OP_LIMIT] = {
     [GM_OP_CONV] = gm_lower_gpu_conv,
     [GM_OP_CONV_GRAD_X] = gm_lower_gpu_conv,
     [GM_OP_CONV_GRAD_W] = gm_lower_gpu_conv,
-    [GM_OP_CONV2D] = gm_lower_gpu_tensor_conv2d,
-    [GM_OP_CONV2D_GRAD_X] = gm_lower_gpu_tensor_conv2d_grad_x,
-    [GM_OP_CONV2D_GRAD_W] = gm_lower_gpu_tensor_conv2d_grad_w,
+    [GM_OP_CONV2D] = gm_lower_gpu_conv2d,
+    [GM_OP_CONV2D_GRAD_X] = gm_lower_gpu_conv2d,
+    [GM_OP_CONV2D_GRAD_W] = gm_lower_gpu_conv2d,
 };
 
 bool gm_lower_gpu(const struct gm_tuning *tuning, struct gm_lowering *l)

@@ -29,9 +29,12 @@ gm_lower_gpu_rule gm_lower_gpu_cross_entropy_grad;
 gm_lower_gpu_rule gm_lower_gpu_embedding_grad;
 gm_lower_gpu_rule gm_lower_gpu_delta_rule; /* and the gradients of q, k and v */
 gm_lower_gpu_rule gm_lower_gpu_conv;       /* and its gradients, on tensor cores too */
-gm_lower_gpu_rule gm_lower_gpu_conv2d;
-gm_lower_gpu_rule gm_lower_gpu_conv2d_grad_x;
-gm_lower_gpu_rule gm_lower_gpu_conv2d_grad_w;
+gm_lower_gpu_rule gm_lower_gpu_conv2d;     /* likewise */
+
+/* Transposes each matrix (rows, cols) of an input with fewer than 2^31 elements, and returns the
+   result's offset in scratch memory. */
+uint64_t gm_lower_gpu_transposed(struct gm_lowering *l, uint32_t input, uint64_t rows,
+                                 uint64_t cols);
 
 /* Whether the node multiplies one row by weights that the device then reads as they are stored. */
 bool gm_lower_is_matvec(const struct gm_tuning *tuning, const struct gm_node *node,
@@ -40,9 +43,6 @@ gm_lower_gpu_rule gm_lower_matvec; /* of such a node */
 
 /* On tensor cores, of nodes whose products they add up. */
 gm_lower_gpu_rule gm_lower_gpu_tensor_matmul;
-gm_lower_gpu_rule gm_lower_gpu_tensor_conv2d;
-gm_lower_gpu_rule gm_lower_gpu_tensor_conv2d_grad_x;
-gm_lower_gpu_rule gm_lower_gpu_tensor_conv2d_grad_w;
 gm_lower_gpu_rule gm_lower_gpu_tensor_attention;
 gm_lower_gpu_rule gm_lower_gpu_tensor_attention_grad;
 

@@ -8,7 +8,8 @@ enum {
     GRAD_X = 1, /* as in kernels/groups/conv.h */
     GRAD_W = 2,
     BIAS = 4,
-    PLACES = 128,     /* of a tile */
+    PLACES = 128, /* of a tile */
+    CHANNELS = 64,
     REACH_MAX = 4096, /* rows and columns that a place may be away: half of their 16 bits */
 };
 enum { STRIDE_H, STRIDE_W, PAD_H, PAD_W };
@@ -19,21 +20,6 @@ struct conv {
     uint64_t batch, c_count, h, w, o_count, kh, kw, oh, ow;
     uint64_t m, n, k; /* of the product */
     uint32_t flags;
-};
-
-struct tile {
-    uint64_t channels;
-    enum gm_kernel kernel;
-    uint32_t rate; /* where it was not measured */
-};
-
-static const struct tile TILES[GM_TUNING_TILES] = {
-    {128, GM_KERNEL_conv_128, 100}, {64, GM_KERNEL_conv_64, 80}, {32, GM_KERNEL_conv_32, 50}};
-
-struct choice {
-    const struct tile *tile;
-    uint64_t parts; /* segments per round; 0: every group does all of its own */
-    double cost;
 };
 
 static struct conv conv_of(const struct gm_tensor_desc *x, const struct gm_tensor_desc *weight,
@@ -70,36 +56,9 @@ static bool fits(const struct gm_lowering *l, const struct conv *c)
            c->w + 2 * attrs[PAD_W] + attrs[STRIDE_W] * (c->kw + 2) < REACH_MAX;
 }
 
-static uint64_t tiles_of(const struct conv *c, const struct tile *tile)
+static uint64_t tiles_of(const struct conv *c)
 {
-    return gm_u64_divide_up(c->m, tile->channels) * gm_u64_divide_up(c->n, PLACES);
-}
-
-/* As of products (lower_gpu_matmul.c): the unit with most tiles ends last. */
-static struct choice choose(const struct conv *c, const struct gm_tuning *tuning)
-{
-    uint64_t units = tuning->compute_units == 0 ? 1 : tuning->compute_units;
-    struct choice best = {.tile = TILES, .cost = -1};
-    for (uint32_t i = 0; i < GM_TUNING_TILES; i++) {
-        uint32_t measured = tuning->gpu.tile_rate[i];
-        double term =
-            (double)(PLACES * TILES[i].channels) / (measured == 0 ? TILES[i].rate : measured) * 100;
-        uint64_t tiles = tiles_of(c, &TILES[i]);
-        struct choice whole = {&TILES[i], 0,
-                               term * (double)(c->k * gm_u64_divide_up(tiles, units))};
-        if (best.cost < 0 || whole.cost < best.cost)
-            best = whole;
-        if (c->k <= GM_DOT_SEGMENT)
-            continue;
-        struct choice split = {&TILES[i], gm_lower_gpu_parts(tuning, c->m * c->n, c->k), 0};
-        uint64_t rounds = gm_u64_divide_up(gm_lower_segments(c->k), split.parts);
-        split.cost = term * (double)(GM_DOT_SEGMENT * rounds *
-                                     gm_u64_divide_up(tiles * split.parts, units)) +
-                     gm_lower_gpu_parts_cost(c->m * c->n, c->k, units);
-        if (split.cost < best.cost)
-            best = split;
-    }
-    return best;
+    return gm_u64_divide_up(c->m, CHANNELS) * gm_u64_divide_up(c->n, PLACES);
 }
 
 static void append_conv(struct gm_lowering *l, const struct conv *c, uint32_t flags)
@@ -122,18 +81,17 @@ static void append_shape(struct gm_lowering *l, const struct conv *c, uint32_t f
     gm_lower_u32(l, (uint32_t)first);
 }
 
-static void lower_split(struct gm_lowering *l, const struct conv *c, const struct choice *choice,
-                        uint32_t a, uint32_t image)
+static void lower_split(struct gm_lowering *l, const struct conv *c, uint64_t parts, uint32_t a,
+                        uint32_t image)
 {
     uint64_t segments = gm_lower_segments(c->k);
-    struct gm_lower_gpu_totals totals = {.part =
-                                             gm_lower_scratch_new(l, choice->parts * c->m * c->n),
+    struct gm_lower_gpu_totals totals = {.part = gm_lower_scratch_new(l, parts * c->m * c->n),
                                          .results = c->m * c->n,
                                          .n = c->n,
                                          .terms = c->k};
-    for (uint64_t first = 0; first < segments; first += choice->parts) {
-        uint64_t count = segments - first < choice->parts ? segments - first : choice->parts;
-        gm_lower_launch(l, choice->tile->kernel, tiles_of(c, choice->tile), count);
+    for (uint64_t first = 0; first < segments; first += parts) {
+        uint64_t count = segments - first < parts ? segments - first : parts;
+        gm_lower_launch(l, GM_KERNEL_conv_64, tiles_of(c), count);
         gm_lower_in(l, a);
         gm_lower_in(l, image);
         gm_lower_in(l, a); /* in the place of a bias */
@@ -143,10 +101,10 @@ static void lower_split(struct gm_lowering *l, const struct conv *c, const struc
     }
 }
 
-static void lower_whole(struct gm_lowering *l, const struct conv *c, const struct choice *choice,
-                        uint32_t a, uint32_t image, bool bias)
+static void lower_whole(struct gm_lowering *l, const struct conv *c, uint32_t a, uint32_t image,
+                        bool bias)
 {
-    gm_lower_launch(l, choice->tile->kernel, tiles_of(c, choice->tile), 1);
+    gm_lower_launch(l, GM_KERNEL_conv_64, tiles_of(c), 1);
     gm_lower_in(l, a);
     gm_lower_in(l, image);
     gm_lower_in(l, bias ? 2 : a);
@@ -154,46 +112,21 @@ static void lower_whole(struct gm_lowering *l, const struct conv *c, const struc
     append_shape(l, c, c->flags | (bias ? BIAS : 0), 0, 0);
 }
 
-bool gm_lower_gpu_conv2d(const struct gm_tuning *tuning, struct gm_lowering *l)
+/* The segments of a long sum get groups of their own if the tiles alone leave compute units idle.
+ */
+static bool tiles_conv(struct gm_lowering *l, const struct gm_tuning *tuning, const struct conv *c,
+                       uint32_t a, uint32_t image)
 {
-    struct conv c = conv_of(l->inputs[0], l->inputs[1], &l->outputs[0], 0);
-    bool bias = l->node->input_count == 3;
-    if (!fits(l, &c))
+    const bool bias = l->node->input_count == 3;
+    if (!fits(l, c))
         return false;
-    struct choice choice = choose(&c, tuning);
-    if (choice.parts == 0) {
-        lower_whole(l, &c, &choice, 1, 0, bias);
+    if (c->k <= GM_DOT_SEGMENT || tiles_of(c) >= tuning->compute_units) {
+        lower_whole(l, c, a, image, bias);
         return true;
     }
-    lower_split(l, &c, &choice, 1, 0);
+    lower_split(l, c, gm_lower_gpu_parts(tuning, c->m * c->n, c->k), a, image);
     if (bias)
         gm_lower_conv_bias(l);
-    return true;
-}
-
-bool gm_lower_gpu_conv2d_grad_x(const struct gm_tuning *tuning, struct gm_lowering *l)
-{
-    struct conv c = conv_of(&l->outputs[0], l->inputs[0], l->inputs[1], GRAD_X);
-    if (!fits(l, &c))
-        return false;
-    struct choice choice = choose(&c, tuning);
-    if (choice.parts == 0)
-        lower_whole(l, &c, &choice, 0, 1, false);
-    else
-        lower_split(l, &c, &choice, 0, 1);
-    return true;
-}
-
-bool gm_lower_gpu_conv2d_grad_w(const struct gm_tuning *tuning, struct gm_lowering *l)
-{
-    struct conv c = conv_of(l->inputs[0], &l->outputs[0], l->inputs[1], GRAD_W);
-    if (!fits(l, &c))
-        return false;
-    struct choice choice = choose(&c, tuning);
-    if (choice.parts == 0)
-        lower_whole(l, &c, &choice, 1, 0, false);
-    else
-        lower_split(l, &c, &choice, 1, 0);
     return true;
 }
 
@@ -290,35 +223,25 @@ static bool tensor_conv(struct gm_lowering *l, const struct gm_tuning *tuning, c
         tensor_segments(l, tuning, c, a, image);
     else
         tensor_images(l, tuning, c, a, image);
-    if (!has_gaps(l, c))
-        return true;
-    gm_lower_launch(l, GM_KERNEL_tensor_conv_again, gm_u64_divide_up(c->n, AGAIN_ITEMS), c->m);
-    gm_lower_in(l, a);
-    gm_lower_in(l, image);
-    gm_lower_out(l, 0);
-    append_conv(l, c, c->flags);
-    gm_lower_u32(l, l->node->tc);
-    return true;
-}
-
-bool gm_lower_gpu_tensor_conv2d(const struct gm_tuning *tuning, struct gm_lowering *l)
-{
-    const struct conv c = conv_of(l->inputs[0], l->inputs[1], &l->outputs[0], 0);
-    if (!tensor_conv(l, tuning, &c, 1, 0))
-        return false;
+    if (has_gaps(l, c)) {
+        gm_lower_launch(l, GM_KERNEL_tensor_conv_again, gm_u64_divide_up(c->n, AGAIN_ITEMS), c->m);
+        gm_lower_in(l, a);
+        gm_lower_in(l, image);
+        gm_lower_out(l, 0);
+        append_conv(l, c, c->flags);
+        gm_lower_u32(l, l->node->tc);
+    }
     if (l->node->input_count == 3)
         gm_lower_conv_bias(l);
     return true;
 }
 
-bool gm_lower_gpu_tensor_conv2d_grad_x(const struct gm_tuning *tuning, struct gm_lowering *l)
+bool gm_lower_gpu_conv2d(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
-    const struct conv c = conv_of(&l->outputs[0], l->inputs[0], l->inputs[1], GRAD_X);
-    return tensor_conv(l, tuning, &c, 0, 1);
-}
-
-bool gm_lower_gpu_tensor_conv2d_grad_w(const struct gm_tuning *tuning, struct gm_lowering *l)
-{
-    const struct conv c = conv_of(l->inputs[0], &l->outputs[0], l->inputs[1], GRAD_W);
-    return tensor_conv(l, tuning, &c, 1, 0);
+    const bool back = l->node->op == GM_OP_CONV2D_GRAD_X;
+    const struct conv c = back ? conv_of(l->outputs, l->inputs[0], l->inputs[1], GRAD_X)
+                          : l->node->op == GM_OP_CONV2D_GRAD_W
+                              ? conv_of(l->inputs[0], l->outputs, l->inputs[1], GRAD_W)
+                              : conv_of(l->inputs[0], l->inputs[1], l->outputs, 0);
+    return (l->node->tc != 0 ? tensor_conv : tiles_conv)(l, tuning, &c, !back, back);
 }

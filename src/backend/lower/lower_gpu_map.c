@@ -84,24 +84,45 @@ static uint32_t tile_row_bits(uint64_t rows, uint64_t cols)
     return rows < cols ? bits : TILE_BITS - bits;
 }
 
+/* Begins a launch that transposes each matrix of an input. The target and the sizes must follow. */
+static void tiles_launch(struct gm_lowering *l, uint32_t input, uint64_t rows, uint64_t cols)
+{
+    const uint64_t height = UINT64_C(1) << tile_row_bits(rows, cols),
+                   width = GROUP_ELEMENTS / height;
+    gm_lower_launch(l, GM_KERNEL_permute_tiles,
+                    (rows + height - 1) / height * ((cols + width - 1) / width),
+                    gm_tensor_count(l->inputs[input]) / (rows * cols));
+    gm_lower_in(l, input);
+}
+
+uint64_t gm_lower_gpu_transposed(struct gm_lowering *l, uint32_t input, uint64_t rows,
+                                 uint64_t cols)
+{
+    const uint64_t at = gm_lower_scratch_new(l, gm_tensor_count(l->inputs[input]));
+    tiles_launch(l, input, rows, cols);
+    gm_lower_scratch(l, at);
+    gm_lower_u32(l, (uint32_t)rows);
+    gm_lower_u32(l, (uint32_t)cols);
+    gm_lower_u32(l, tile_row_bits(rows, cols));
+    return at;
+}
+
 /* Other runs than these are left to the plain kernel, which writes neighbouring bytes too. */
 bool gm_lower_gpu_permute(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     const uint64_t rows = l->node->attrs[GM_PERMUTE_ROWS], cols = l->node->attrs[GM_PERMUTE_COLS];
     const uint64_t inner = l->node->attrs[GM_PERMUTE_INNER], count = gm_tensor_count(l->outputs);
     const uint32_t row_bits = tile_row_bits(rows, cols);
-    const uint64_t height = UINT64_C(1) << row_bits, width = GROUP_ELEMENTS / height;
     (void)tuning;
     if (count > INT32_MAX || (inner != 1 && inner % 4 != 0))
         return false;
-    if (inner == 1)
-        gm_lower_launch(l, GM_KERNEL_permute_tiles,
-                        (rows + height - 1) / height * ((cols + width - 1) / width),
-                        count / (rows * cols));
-    else
+    if (inner == 1) {
+        tiles_launch(l, 0, rows, cols);
+    } else {
         gm_lower_launch(l, GM_KERNEL_permute_fours, (count + GROUP_ELEMENTS - 1) / GROUP_ELEMENTS,
                         1);
-    gm_lower_in(l, 0);
+        gm_lower_in(l, 0);
+    }
     gm_lower_out(l, 0);
     gm_lower_attr_u32(l, GM_PERMUTE_ROWS);
     gm_lower_attr_u32(l, GM_PERMUTE_COLS);

@@ -110,58 +110,115 @@ void gm_k_tensor_conv_again(const float *a, const float *image, float *y, GM_TV_
 
 /* ---- the channels last (kernels/groups/window_product.h) ---- */
 
-/* Fills the stage of an operand with COUNT rows from f32, rounding as it goes. Consecutive threads
-   read consecutive channels, which are terms except in grad_w. */
-template <gm_u32 COUNT, bool LEFT>
-static __device__ __forceinline__ void gm_tv_stage_fill(gm_u32 *stage, const gm_wp &p,
-                                                        const gm_wp_index *terms)
+/* Loads four neighbouring channels of an operand from row or column d and term k on. They are terms
+   except in grad_w. If a group's channels and outputs are multiples of four, that is one `wide`
+   load. */
+template <bool LEFT>
+static __device__ __forceinline__ void gm_tv_four_load(float v[4], const gm_wp &p,
+                                                       const gm_wp_index *terms, gm_u32 d, gm_u32 k,
+                                                       bool along_k, bool wide)
 {
-    const bool along_k = p.pass != GM_WINDOW_GRAD_W;
-    GM_UNROLL
-    for (gm_u32 round = 0; round < COUNT * GM_TE_WORDS / 256; round++) {
-        const gm_u32 e = round * 256 + threadIdx.x;
-        const gm_u32 d = along_k ? e / GM_TE_WORDS : e % COUNT;
-        const gm_u32 word = along_k ? e % GM_TE_WORDS : e / COUNT;
-        const gm_wp_index *pair = terms + 2 * word;
-        stage[gm_te_stage_offset(d, word / 4) + word % 4] =
-            LEFT ? gm_bf16_pair(gm_wp_left(&p, d, pair[0]), gm_wp_left(&p, d, pair[1]))
-                 : gm_bf16_pair(gm_wp_right(&p, d, pair[0]), gm_wp_right(&p, d, pair[1]));
+    if (!wide) {
+        GM_UNROLL
+        for (gm_u32 j = 0; j < 4; j++) {
+            const gm_wp_index term = terms[along_k ? k + j : k];
+            v[j] = LEFT ? gm_wp_left(&p, along_k ? d : d + j, term)
+                        : gm_wp_right(&p, along_k ? d : d + j, term);
+        }
+        return;
     }
+    const gm_wp_index term = terms[k];
+    gm_f4 x = GM_F4(0.0f, 0.0f, 0.0f, 0.0f);
+    if (LEFT && gm_wp_meet(&p, p.rows[d], term))
+        x = *reinterpret_cast<const gm_f4 *>(p.left + (p.rows[d].offset + term.offset));
+    if (!LEFT && term.row != GM_WP_NOWHERE && p.place.col + d < p.n)
+        x = *reinterpret_cast<const gm_f4 *>(p.right + (p.columns[d].right + term.other));
+    v[0] = x.x, v[1] = x.y, v[2] = x.z, v[3] = x.w;
 }
 
-/* Each of the eight warps computes 32 x 32 of the tile. Nothing is unfolded or packed in global
-   memory. Padding is a factor of +0 by definition here, so no result needs repair. */
+/* A thread moves pieces of eight values to an operand's stage. A piece is eight terms of a row, or
+   in grad_w two terms of four rows. It begins at this row and this word of the stage. */
+template <gm_u32 ROWS>
+static __device__ __forceinline__ struct gm_tile_place gm_tv_piece_place(gm_u32 piece, bool along_k)
+{
+    if (along_k)
+        return {piece / 4, piece % 4 * 4};
+    return {piece % ROWS / 4 * 4, piece / ROWS * 4 + piece % 4};
+}
+
+template <gm_u32 ROWS, bool LEFT>
+static __device__ __forceinline__ void gm_tv_piece_load(float v[8], const gm_wp &p,
+                                                        const gm_wp_index *terms, gm_u32 piece,
+                                                        bool along_k, bool wide)
+{
+    const struct gm_tile_place at = gm_tv_piece_place<ROWS>(piece, along_k);
+    gm_tv_four_load<LEFT>(v, p, terms, at.row, 2 * at.col, along_k, wide);
+    gm_tv_four_load<LEFT>(v + 4, p, terms, at.row, 2 * at.col + (along_k ? 4 : 1), along_k, wide);
+}
+
+/* Rounds a piece to bf16 on its way to the stage. */
+template <gm_u32 ROWS>
+static __device__ __forceinline__ void gm_tv_piece_store(gm_u32 *stage, const float v[8],
+                                                         gm_u32 piece, bool along_k)
+{
+    const struct gm_tile_place at = gm_tv_piece_place<ROWS>(piece, along_k);
+    if (along_k) {
+        *reinterpret_cast<gm_half8 *>(stage + gm_te_stage_offset(at.row, at.col / 4)) =
+            gm_narrow<gm_half8>(v);
+        return;
+    }
+    GM_UNROLL
+    for (gm_u32 j = 0; j < 4; j++)
+        stage[gm_te_stage_offset(at.row + j, at.col / 4) + at.col % 4] =
+            gm_bf16_pair(v[j], v[4 + j]);
+}
+
+/* Each of the eight warps computes 32 x 32 of the tile, while the loads of the next stage are under
+   way. Nothing is unfolded in global memory. Padding is a factor of +0 by definition here, so no
+   result needs repair. */
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_window_tiles(GM_WP_PARAMS)
 {
+    enum { TERMS = 2 * GM_TE_WORDS };
     __shared__ gm_wp p;
-    __shared__ gm_wp_index terms[2 * GM_TE_WORDS];
+    __shared__ gm_wp_index terms[TERMS];
     __shared__ __align__(16) gm_u32 a[GM_WP_ROWS * GM_TE_WORDS];
     __shared__ __align__(16) gm_u32 b[GM_WP_COLS * GM_TE_WORDS];
     const gm_u32 row = threadIdx.x / 64 * 32, col = threadIdx.x / 32 % 2 * 32;
     const gm_u32 lane = threadIdx.x % 32;
-    GM_WP_BEGIN(p);
-    const gm_u32 end = p.k_last;
-    gm_u32 first = p.k_first;
-    do { /* A phase that no tap meets gets zeros. */
-        const gm_u32 last = end - first < GM_DOT_SEGMENT ? end : first + GM_DOT_SEGMENT;
-        float acc[2][4][4] = {};
-        gm_u32 k = first;
-        do {
-            if (threadIdx.x < 2 * GM_TE_WORDS)
-                terms[threadIdx.x] = gm_wp_term(&p, k + threadIdx.x);
-            __syncthreads();
-            gm_tv_stage_fill<GM_WP_ROWS, true>(a, p, terms);
-            gm_tv_stage_fill<GM_WP_COLS, false>(b, p, terms);
-            __syncthreads();
+    const bool along_k = pass != GM_WINDOW_GRAD_W, wide = (c / groups | o / groups) % 4 == 0;
+    GM_WP_BEGIN(p, GM_WP_COLS, 0);
+    const gm_u32 begin = p.k_first, end = p.k_last;
+    float acc[2][4][4] = {}, pieces[3][8] = {};
+    /* A round loads the terms from k on, and multiplies those before. So the first multiplies
+       nothing, and a phase that no tap meets gets zeros. */
+    for (gm_u32 k = begin;; k += TERMS) {
+        if (threadIdx.x < TERMS)
+            terms[threadIdx.x] = gm_wp_term(&p, k + threadIdx.x);
+        gm_tv_piece_store<GM_WP_ROWS>(a, pieces[0], threadIdx.x, along_k);
+        gm_tv_piece_store<GM_WP_ROWS>(a, pieces[1], 256 + threadIdx.x, along_k);
+        gm_tv_piece_store<GM_WP_COLS>(b, pieces[2], threadIdx.x, along_k);
+        __syncthreads();
+        if (k < end) {
+            gm_tv_piece_load<GM_WP_ROWS, true>(pieces[0], p, terms, threadIdx.x, along_k, wide);
+            gm_tv_piece_load<GM_WP_ROWS, true>(pieces[1], p, terms, 256 + threadIdx.x, along_k,
+                                               wide);
+            gm_tv_piece_load<GM_WP_COLS, false>(pieces[2], p, terms, threadIdx.x, along_k, wide);
+        }
+        if (k > begin)
             gm_te_stage_multiply<32, false, false>(acc, a, row, b, col);
-            k += 2 * GM_TE_WORDS;
-        } while (k < last);
+        __syncthreads();
+        if (k < end && (k == begin || k % GM_DOT_SEGMENT != 0))
+            continue;
+        const gm_u32 first = k == begin ? k : (k - 1) / GM_DOT_SEGMENT * GM_DOT_SEGMENT;
         GM_UNROLL
-        for (gm_u32 e = 0; e < 32; e++)
+        for (gm_u32 e = 0; e < 32; e++) {
+            float &chain = acc[e / 16][e / 4 % 4][e % 4];
             gm_wp_add(&p, row + e / 16 * 16 + lane / 4 + e / 2 % 2 * 8,
-                      col + e / 4 % 4 * 8 + lane % 4 * 2 + e % 2, acc[e / 16][e / 4 % 4][e % 4],
-                      first, last);
-        first = last;
-    } while (first < end);
+                      col + e / 4 % 4 * 8 + lane % 4 * 2 + e % 2, chain, first, k < end ? k : end);
+            chain = 0.0f;
+        }
+        if (k >= end)
+            return;
+    }
 }
