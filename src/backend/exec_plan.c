@@ -70,8 +70,7 @@ static enum gm_status plan_choose(const struct gm_device *device, const struct g
                                   struct gm_exec_memory *memory, struct gm_error *err)
 {
     enum { RECOMPUTE_PART = 10 };
-    const bool fuses = gm_profile_is_tensor(device->native) ||
-                       (device->int8 == GM_INT8_MMA && gm_profile_is_int8(program->profile));
+    const bool fuses = gm_profile_is_tensor(device->native) || device->int8 == GM_INT8_MMA;
     const uint64_t spare_bytes = fuses ? limits.device_bytes / 8 : 0;
     GM_TRY(
         plan_fit_to_memory(device, program, profile, trace, limits, spare_bytes, out, memory, err));

@@ -184,7 +184,7 @@ static void start_up_check(enum gm_profile profile, uint32_t units, enum gm_warp
                  GM_OK);
     plan->spare_bytes = UINT64_MAX / 8; /* gm_exec_new sets the same value. */
     cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
-    cr_assert_eq(gm_cuda_fuse(&steps, false, &fused, NULL), GM_OK);
+    cr_assert_eq(gm_cuda_fuse(&steps, &tuning, false, &fused, NULL), GM_OK);
     cr_assert_not_null(fused.offsets, "%u multiprocessors", units);
     if (profile == GM_PROFILE_INT8)
         int8_steps_check(&steps, units);

@@ -370,7 +370,7 @@ struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tu
     struct gm_steps steps;
     struct gm_cuda_fused fused;
     if (gm_steps_init(&steps, plan, tuning, false, NULL) != GM_OK ||
-        gm_cuda_fuse(&steps, options->tapped, &fused, NULL) != GM_OK)
+        gm_cuda_fuse(&steps, tuning, options->tapped, &fused, NULL) != GM_OK)
         abort();
     struct traffic traffic = {.fused = fused.offsets != NULL,
                               .memory_bytes =

@@ -8,7 +8,15 @@
 #include "base/mem.h"
 #include "trust/random.h"
 
-enum { CASE_RAGGED, CASE_EXPERTS, CASE_NEIGHBOURS, CASE_NORMS, CASE_LARGE_TILES, CASE_COUNT };
+enum {
+    CASE_RAGGED,
+    CASE_EXPERTS,
+    CASE_NEIGHBOURS,
+    CASE_NORMS,
+    CASE_BATCH_NORM,
+    CASE_LARGE_TILES,
+    CASE_COUNT
+};
 enum { TRACED_NODES = 8 };
 
 static gm_value matrix_input_add(struct gm_trial *t, enum gm_dtype dtype, uint64_t rows,
@@ -103,6 +111,8 @@ static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
         fusable_ops_add(t);
     else if (index == CASE_NORMS)
         norms_add(t);
+    else if (index == CASE_BATCH_NORM)
+        gm_trial_batch_norm_add(t);
     else
         large_tiles_add(t, units);
 }

@@ -79,6 +79,8 @@ enum {
     CASE_CONVOLUTIONS = CASE_ATTENTIONS + ATTENTION_COUNT,
     CASE_NEIGHBOURS = CASE_CONVOLUTIONS + CONVOLUTION_COUNT,
     CASE_NORMS,
+    CASE_BATCH_NORM,
+    CASE_WINDOWS,
     CASE_ROPE,
     CASE_NF4,
     CASE_EXPERTS,
@@ -286,6 +288,22 @@ static void convolution_add(struct gm_trial *t, const struct convolution *c)
         t, gm_builder_node(t->builder, GM_OP_CONV2D_GRAD_W, 2, of_w, attrs_w, 0, NULL), 1);
 }
 
+/* Adds the three passes of a strided and padded convolution with the channels last. */
+static void windows_add(struct gm_trial *t)
+{
+    const uint64_t x[4] = {2, 7, 7, 5}, w[4] = {20, 5, 3, 3}, attrs[7] = {2, 2, 1, 1, 1, 1, 1};
+    const gm_value image = gm_trial_input_add(t, 4, x, 0, GM_TRIAL_MODERATE);
+    const gm_value weights = gm_trial_input_add(t, 4, w, 0, GM_TRIAL_MODERATE);
+    const gm_value y =
+        gm_builder_node(t->builder, GM_OP_CONV, 2, (gm_value[]){image, weights}, attrs, 0, NULL);
+    gm_trial_outputs_add(
+        t, gm_builder_node(t->builder, GM_OP_CONV_GRAD_X, 2, (gm_value[]){y, weights}, attrs, 4, x),
+        1);
+    gm_trial_outputs_add(
+        t, gm_builder_node(t->builder, GM_OP_CONV_GRAD_W, 2, (gm_value[]){image, y}, attrs, 4, w),
+        1);
+}
+
 static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
 {
     if (index < CASE_ATTENTIONS)
@@ -298,6 +316,10 @@ static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
         fusable_ops_add(t);
     else if (index == CASE_NORMS)
         norms_add(t);
+    else if (index == CASE_BATCH_NORM)
+        gm_trial_batch_norm_add(t);
+    else if (index == CASE_WINDOWS)
+        windows_add(t);
     else if (index == CASE_ROPE)
         rope_add(t);
     else if (index == CASE_NF4)

@@ -7,6 +7,7 @@
 
 #include "backend/exec.h"
 #include "base/mem.h"
+#include "kernels/num/broadcast.h"
 #include "kernels/num/philox.h"
 #include "trust/blake3/blake3.h"
 
@@ -63,6 +64,52 @@ void gm_trial_experts_add(struct gm_trial *t)
         t,
         gm_builder_node(t->builder, GM_OP_EXPERT_MATMUL, 3, in, (uint64_t[]){experts, 0}, 0, NULL),
         1);
+}
+
+static gm_value unary_op(struct gm_trial *t, enum gm_op op, gm_value x)
+{
+    return gm_builder_node(t->builder, op, 1, &x, NULL, 0, NULL);
+}
+
+/* Each row of v serves `count` rows of x. */
+static gm_value broadcast_op(struct gm_trial *t, enum gm_op op, gm_value x, gm_value v,
+                             uint64_t count, bool narrow, uint64_t how)
+{
+    const uint64_t attrs[GM_OP_ATTRS_MAX] = {[GM_BROADCAST_COUNT] = count,
+                                             [GM_BROADCAST_INNER] = 1,
+                                             [GM_BROADCAST_NARROW] = narrow,
+                                             [GM_BROADCAST_HOW] = how};
+    return gm_builder_node(t->builder, op, 2, (gm_value[]){x, v}, attrs, 0, NULL);
+}
+
+void gm_trial_batch_norm_add(struct gm_trial *t)
+{
+    enum { ROWS = 38, COLS = 36, GREATER = 4 };
+    const uint64_t dims[2] = {ROWS, COLS};
+    const uint64_t halves[GM_OP_ATTRS_MAX] = {
+        [GM_BROADCAST_COUNT] = ROWS / 2, [GM_BROADCAST_INNER] = 1};
+    const gm_value x = gm_trial_input_add(t, 2, dims, 40, GM_TRIAL_MODERATE);
+    const gm_value dy = gm_trial_input_add(t, 2, dims, 0, GM_TRIAL_MODERATE);
+    const gm_value row = gm_trial_input_add(t, 1, dims + 1, 0, GM_TRIAL_MODERATE);
+    const gm_value column = gm_trial_input_add(t, 1, dims, 0, GM_TRIAL_MODERATE);
+    const gm_value pair = gm_trial_input_add(t, 2, (uint64_t[]){2, COLS}, 0, GM_TRIAL_MODERATE);
+    const gm_value scaled = broadcast_op(t, GM_OP_COMBINE, x, row, ROWS, false, GM_COMBINE_MUL);
+    const gm_value shifted = gm_trial_binary_op(t, GM_OP_ADD_ROW, scaled, row);
+    const gm_value sum = gm_trial_binary_op(t, GM_OP_SUB, shifted, dy);
+    const gm_value y = unary_op(t, GM_OP_RELU, sum);
+    const gm_value repeated = gm_builder_node(t->builder, GM_OP_REPEAT, 1, &pair, halves, 2, dims);
+    const gm_value g =
+        gm_trial_binary_op(t, GM_OP_RELU_GRAD, sum, gm_trial_binary_op(t, GM_OP_SUB, dy, repeated));
+    gm_trial_outputs_add(t, unary_op(t, GM_OP_SUM_ROWS, g), 1);
+    const gm_value dx = broadcast_op(t, GM_OP_COMBINE, g, row, ROWS, false, GM_COMBINE_MUL);
+    gm_trial_outputs_add(t, unary_op(t, GM_OP_SUM_ROWS, gm_trial_binary_op(t, GM_OP_MUL, g, dy)),
+                         1);
+    const gm_value part = broadcast_op(t, GM_OP_COMBINE, y, column, 1, true, GM_COMBINE_DIV);
+    const gm_value mask = broadcast_op(t, GM_OP_COMPARE, part, row, ROWS, false, GREATER);
+    gm_trial_outputs_add(t,
+                         gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){mask, dx},
+                                         (uint64_t[]){1, 0, 0}, 0, NULL),
+                         1);
 }
 
 static const struct gm_trial_cases *trial_cases_of(enum gm_profile profile)

@@ -59,6 +59,10 @@ void gm_trial_outputs_add(struct gm_trial *t, gm_value first, uint32_t count);
 /* Adds two mixture-of-experts matmuls over three NF4 experts, one with the weights transposed. */
 void gm_trial_experts_add(struct gm_trial *t);
 
+/* Adds a batch norm with its relu and their gradients, and every other way to broadcast that a
+   device may fuse. */
+void gm_trial_batch_norm_add(struct gm_trial *t);
+
 /* Builds the program, and runs it once for the expected results. Call gm_trial_fini afterwards,
    even after a failure. */
 enum gm_status gm_trial_begin(struct gm_trial *t, struct gm_error *err) GM_MUST_USE;

@@ -52,7 +52,7 @@ static enum gm_status kernels_plan(const struct gm_cuda_device *device, const st
 {
     const struct gm_tuning tuning = gm_cuda_tuning_of(device);
     GM_TRY(gm_steps_init(steps, plan, &tuning, false, err));
-    return fast ? GM_OK : gm_cuda_fuse(steps, tapped, fused, err);
+    return fast ? GM_OK : gm_cuda_fuse(steps, &tuning, tapped, fused, err);
 }
 
 /* Arena and scratch memory of the steps for a tap; 0 where `quick` are the same. */

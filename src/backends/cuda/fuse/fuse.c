@@ -4,6 +4,7 @@
 
 #include "backends/cuda/fuse/fuse_work.h"
 #include "base/mem.h"
+#include "core/ops/node_window.h"
 #include "kernels/num/int8.h"
 
 /* The positions of the arguments of the kernels that pack or quantize a matmul's operand. */
@@ -59,12 +60,11 @@ static const struct {
      {0, 1, NONE, 2, 3, NONE, 4, NONE, 5, 6}},
 };
 
-/* Whether a tap (backend/tap.h) may read the value, which it does after the last step of the
-   operation that writes it. */
-static bool is_tapped(const struct work *w, gm_value value)
+/* A convolution's matmuls see their operands and their result in other shapes than the values'. */
+static bool is_convolution(enum gm_op op)
 {
-    return w->tapped && w->list.plan->trace != GM_TRACE_NONE &&
-           w->list.plan->values[value].origin != GM_VALUE_NONE;
+    return gm_op_convolves(op) || op == GM_OP_CONV2D || op == GM_OP_CONV2D_GRAD_X ||
+           op == GM_OP_CONV2D_GRAD_W;
 }
 
 /* ---- analysing the original steps ---- */
@@ -107,6 +107,21 @@ static void thin_matmul_replace(struct work *w, uint32_t s)
     step_replace(w, s, GM_KERNEL_tensor_thin, args, sizeof args / sizeof *args);
 }
 
+/* Lets relu's gradient read relu's result instead of its input, since both are positive in the same
+   places. An input that an elementwise step computes then need not be written. */
+static void relu_input_replace(struct work *w, uint32_t s)
+{
+    const enum gm_kernel kernel = w->list.steps[s].kernel;
+    struct gm_step_arg *args = args_of(w, s);
+    if (kernel != GM_KERNEL_relu_fours && kernel != GM_KERNEL_relu_grad_fours)
+        return;
+    struct value *x = &w->values[args[0].number];
+    if (kernel == GM_KERNEL_relu_grad_fours && x->rectified != 0)
+        args[0] = value_arg(x->rectified);
+    if (kernel == GM_KERNEL_relu_fours && x->writes == 1 && w->steps[x->writer].chain.count > 0)
+        x->rectified = (gm_value)args[1].number;
+}
+
 static void uses_count(struct work *w)
 {
     for (gm_value v = 0; v < w->program->value_count; v++)
@@ -114,6 +129,7 @@ static void uses_count(struct work *w)
     for (uint32_t s = 0; s < w->list.count; s++) {
         norm_kernel_replace(w, s);
         thin_matmul_replace(w, s);
+        relu_input_replace(w, s);
         const struct gm_step *step = &w->list.steps[s];
         const struct gm_step_arg *args = args_of(w, s);
         w->steps[s].chain = gm_cuda_elementwise_chain_of(w, s);
@@ -129,14 +145,11 @@ static void uses_count(struct work *w)
     }
 }
 
-/* Convolutions are excluded, because their matmuls see the result in a different shape. */
 const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value)
 {
     const struct value *v = &w->values[value];
     const struct gm_step *step = &w->list.steps[v->writer];
-    const enum gm_op op = w->program->nodes[step->node].op;
-    if (v->writes != 1 || !in_arena(w, value) || op == GM_OP_CONV2D || op == GM_OP_CONV2D_GRAD_X ||
-        op == GM_OP_CONV2D_GRAD_W)
+    if (v->writes != 1 || !in_arena(w, value) || is_convolution(w->program->nodes[step->node].op))
         return NULL;
     for (const struct producer *p = PRODUCERS; p < PRODUCERS + sizeof PRODUCERS / sizeof *p; p++) {
         if (p->kernel == step->kernel)
@@ -227,7 +240,8 @@ static bool is_plain_copy(const struct work *w, uint32_t s)
     const enum gm_op op = w->program->nodes[step->node].op;
     /* Weights are excluded, since they are program inputs and so not in the arena. */
     if (step->kernel == GM_KERNEL_int8_codes_tile)
-        return in_arena(w, args[OPERAND_X].number) && args[CODES_TURNED].number == 0 &&
+        return !is_convolution(op) && in_arena(w, args[OPERAND_X].number) &&
+               args[CODES_TURNED].number == 0 &&
                args[OPERAND_ROWS].number ==
                    gm_tensor_rows(&w->program->values[args[OPERAND_X].number]);
     if (step->kernel != GM_KERNEL_tensor_operand || args[OPERAND_X].kind != GM_STEP_VALUE ||
@@ -406,18 +420,26 @@ static enum gm_status steps_fuse(struct gm_steps *steps, bool tapped, bool far,
     return status;
 }
 
+/* Other matmuls than those on tensor cores are fused too, if the device has passed the start-up
+   test of the fused kernels. That test's reference has `int8` off, and so stays unfused. A program
+   without any product, such as an update, gains more from batches. */
+static bool is_fusable(const struct gm_steps *steps, const struct gm_tuning *tuning)
+{
+    bool found = false;
+    for (const struct gm_step *step = steps->steps; step < steps->steps + steps->count; step++)
+        found =
+            found || step->kernel == GM_KERNEL_tensor_operand ||
+            (tuning->int8 == GM_INT8_MMA && gm_op_multiplies(steps->program->nodes[step->node].op));
+    return found && steps->transfer_count == 0 && steps->plan->trace != GM_TRACE_KEPT;
+}
+
 /* Tries up to four fusions, each needing less memory than the one before. The last two fuse as for
    a tapped run, which is valid for any run. */
-enum gm_status gm_cuda_fuse(struct gm_steps *steps, bool tapped, struct gm_cuda_fused *out,
-                            struct gm_error *err)
+enum gm_status gm_cuda_fuse(struct gm_steps *steps, const struct gm_tuning *tuning, bool tapped,
+                            struct gm_cuda_fused *out, struct gm_error *err)
 {
-    bool on_cores = false;
     *out = (struct gm_cuda_fused){0};
-    for (uint32_t s = 0; s < steps->count; s++)
-        on_cores = on_cores || steps->steps[s].kernel == GM_KERNEL_tensor_operand ||
-                   steps->steps[s].kernel == GM_KERNEL_tensor_int8_128 ||
-                   steps->steps[s].kernel == GM_KERNEL_tensor_int8_64;
-    if (!on_cores || steps->transfer_count > 0 || steps->plan->trace == GM_TRACE_KEPT)
+    if (!is_fusable(steps, tuning))
         return gm_cuda_turns_make(steps, &out->turns, err);
     for (int attempt = tapped || steps->plan->record_count == 0 ? 2 : 0;
          attempt < 4 && out->offsets == NULL; attempt++) {

@@ -1,5 +1,5 @@
-/* Kernel fusion for programs on tensor cores, which saves passes over memory and keeps the same
-   bits. It rewrites the list of launches as follows:
+/* Kernel fusion for programs with matmuls or convolutions, which saves passes over memory and keeps
+   the same bits. It rewrites the list of launches as follows:
 
    - A matmul, or a norm's gradient, whose result is only added to something does the addition
      itself.
@@ -7,8 +7,8 @@
      value writes the copy, if it is a matmul, a norm or its gradient, attention, or elementwise.
    - Under an int8 profile, that copy is the quantized value. Norms, their gradients and
      elementwise kernels can write it.
-   - Consecutive elementwise kernels run as one, which can also sum the columns of its result for a
-     bias's gradient.
+   - Consecutive elementwise kernels run as one, also where they broadcast an operand. That kernel
+     can sum the columns of its result for a bias's gradient, and run two more that read it.
    - A large matmul hashes the chunks of its result for the trace, before it adds anything, and so
      does an elementwise kernel.
    - All Merkle trees are finished together, at the end of the run.
@@ -49,11 +49,11 @@ struct gm_cuda_fused {
    bytes. If it needs more, fewer kernels are fused, or none. */
 enum { GM_CUDA_FUSE_SLACK_BYTES = 1 << 20 };
 
-/* Fuses the launches in `steps`. They are only batched if they use no tensor cores, or if host
+/* Fuses the launches in `steps`. They are only batched if they have no such product, or if host
    transfers or kept values depend on the plan's addresses. Call gm_cuda_fused_fini afterwards, even
    after a failure. */
-enum gm_status gm_cuda_fuse(struct gm_steps *steps, bool tapped, struct gm_cuda_fused *out,
-                            struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_cuda_fuse(struct gm_steps *steps, const struct gm_tuning *tuning, bool tapped,
+                            struct gm_cuda_fused *out, struct gm_error *err) GM_MUST_USE;
 void gm_cuda_fused_fini(struct gm_cuda_fused *fused);
 
 static inline bool gm_cuda_in_arena(const struct gm_plan *plan, uint64_t value)

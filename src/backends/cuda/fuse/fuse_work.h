@@ -7,7 +7,7 @@
 #include "backends/cuda/fuse/fuse.h"
 #include "backends/cuda/kernels/tensor_map.h"
 
-enum { ARGS_MAX = 16 }; /* the most arguments that a rewritten step can have */
+enum { ARGS_MAX = 17 + 4 * GM_TM_BRANCHES }; /* the most arguments that a rewritten step can have */
 /* To save a pass over memory, a value's lifetime may be extended by this many nodes. */
 enum { NEAR_NODES = 24 };
 
@@ -17,12 +17,12 @@ enum { HASH_X, HASH_NODES, HASH_FIRST, HASH_CHUNKS, HASH_SIZE_BYTES, HASH_COLUMN
 
 /* A chain of elementwise operations (stages), in the form that gm_k_tensor_map runs. */
 struct chain {
-    uint32_t count; /* the number of stages, or 0 if the step is not elementwise */
-    enum gm_tm_stage stages[GM_TM_STAGES];
+    uint32_t count;                /* the number of stages, or 0 if the step is not elementwise */
+    uint32_t stages[GM_TM_STAGES]; /* each an enum gm_tm_stage with its bits for broadcasting */
     struct gm_step_arg with[GM_TM_STAGES];
     gm_value x, y;
     uint64_t cols, x_first, y_first; /* a chain may read or write only some columns */
-    bool scales;                     /* whether one of the stages multiplies by `factor` */
+    bool has_factor;                 /* whether a stage uses `factor`, which only one may do */
     float factor;
     uint32_t positions; /* the rows of RoPE's cosine and sine tables */
 };
@@ -34,12 +34,15 @@ struct step {
     bool sums;   /* the step also writes the column sums of its result */
     bool gone;
     uint32_t root; /* the index of the hashing step whose chunks this step hashes, or 0 for none */
+    /* the later steps that this one runs as its branches */
+    uint32_t branch_count, branches[GM_TM_BRANCHES];
 };
 
 struct value {
     uint32_t reads, writes; /* how many kernel arguments read and write the value in f32 */
     uint32_t writer;        /* the last step that writes the value */
     uint32_t last_node;     /* the last node that reads the value */
+    gm_value rectified;     /* the result of a relu of this value so far, or 0 for none */
     bool copied;
     uint32_t copy_node; /* the latest node so far that uses the value's bf16 or int8 copy */
     uint64_t late_at;   /* 1 + the value's offset among those hashed at the run's end, or 0 */
@@ -75,6 +78,14 @@ static inline struct gm_step_arg u32_arg(uint64_t number)
 static inline bool in_arena(const struct work *w, uint64_t value)
 {
     return gm_cuda_in_arena(w->list.plan, value);
+}
+
+/* Whether a tap (backend/tap.h) may read the value, which it does after the last step of the
+   operation that writes it. */
+static inline bool is_tapped(const struct work *w, gm_value value)
+{
+    return w->tapped && w->list.plan->trace != GM_TRACE_NONE &&
+           w->list.plan->values[value].origin != GM_VALUE_NONE;
 }
 
 static inline uint64_t cols_of(const struct work *w, uint64_t value)
@@ -145,8 +156,8 @@ enum gm_status gm_cuda_roots_defer(struct work *w, struct gm_cuda_fused *out) GM
 /* ---- fuse_chain.c ---- */
 
 struct chain gm_cuda_elementwise_chain_of(const struct work *w, uint32_t s);
-/* Merges consecutive elementwise steps, drops those whose result is no longer read, and switches
-   the changed steps to the kernels of tensor_map.cu. */
+/* Merges consecutive elementwise steps, drops those whose result is no longer read, makes others
+   branches, and switches the changed steps to the kernels of tensor_map.cu. */
 void gm_cuda_chains_fuse(struct work *w);
 
 #endif

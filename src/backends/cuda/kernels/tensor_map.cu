@@ -1,5 +1,5 @@
-/* These kernels fuse the elementwise operations between tensor-core matmuls, which memory bandwidth
-   bounds. The prefix gm_tm_ stands for tensor map.
+/* These kernels fuse the elementwise operations between matmuls and convolutions, which memory
+   bandwidth bounds. The prefix gm_tm_ stands for tensor map.
 
    A kernel interprets a list of up to four operations ("stages", tensor_map.h), or else one loss
    gradient or RoPE. A thread takes four adjacent elements of a row through the whole list in
@@ -19,6 +19,7 @@
 #include "kernels/groups/hash.cl"
 #include "kernels/groups/loss.cl"
 #include "kernels/groups/map.cl"
+#include "kernels/num/broadcast.h"
 #include "kernels/rope.cl"
 
 /* A thread's four elements begin at (`row`, `col`) of a matrix with `cols` columns. */
@@ -50,6 +51,20 @@ static __device__ __forceinline__ void gm_tm_read(float v[4], const float *row,
     GM_UNROLL
     for (gm_u32 j = 0; j < 4; j++)
         v[j] = at.col + j < at.cols ? row[at.col + j] : 0.0f;
+}
+
+/* Loads the thread's four elements of a stage's tensor w, which may be broadcast. */
+static __device__ __forceinline__ void gm_tm_with_read(float w[4], const float *tensor,
+                                                       gm_u32 stage, const gm_tm_place &at,
+                                                       float factor)
+{
+    const gm_u64 row = stage & GM_TM_ONE_ROW      ? 0
+                       : stage & GM_TM_FEWER_ROWS ? (gm_u32)at.row / gm_f32_bits(factor)
+                                                  : at.row;
+    if (stage & GM_TM_ONE_COLUMN)
+        w[0] = w[1] = w[2] = w[3] = tensor[row];
+    else
+        gm_tm_read(w, tensor + row * at.cols, at, at.cols % 4 == 0);
 }
 
 /* Stores those of the thread's four elements that lie within the row, in f32. */
@@ -88,14 +103,21 @@ static __device__ __forceinline__ void gm_tm_bf16_write(gm_half4 *row, float v[4
 static __device__ __forceinline__ void gm_tm_stage_apply(gm_u32 stage, float v[4], const float w[4],
                                                          float factor)
 {
-    switch (stage) {
+    switch (stage & GM_TM_KIND) {
         GM_TM_CASE(GM_TM_COPY, gm_map_copy(v[j]));
         GM_TM_CASE(GM_TM_SCALE, GM_MAP_SCALE(v[j]));
+        GM_TM_CASE(GM_TM_RELU, gm_map_relu(v[j]));
         GM_TM_CASE(GM_TM_GELU, gm_map_gelu(v[j]));
         GM_TM_CASE(GM_TM_GELU_TANH, gm_map_gelu_tanh(v[j]));
         GM_TM_CASE(GM_TM_SILU, gm_map_silu(v[j]));
         GM_TM_CASE(GM_TM_ADD, gm_map_add(v[j], w[j]));
         GM_TM_CASE(GM_TM_MUL, gm_map_mul(v[j], w[j]));
+        GM_TM_CASE(GM_TM_SUB, gm_map_sub(v[j], w[j]));
+        GM_TM_CASE(GM_TM_SUB_FROM, gm_map_sub(w[j], v[j]));
+        GM_TM_CASE(GM_TM_DIV, gm_f32_combine(v[j], w[j], GM_COMBINE_DIV));
+        GM_TM_CASE(GM_TM_COMPARE, gm_f32_compare(v[j], w[j], gm_f32_bits(factor)));
+        GM_TM_CASE(GM_TM_REPEAT, gm_map_copy(w[j]));
+        GM_TM_CASE(GM_TM_RELU_GRAD, gm_map_relu_grad(w[j], v[j]));
         GM_TM_CASE(GM_TM_GELU_GRAD, gm_map_gelu_grad(w[j], v[j]));
         GM_TM_CASE(GM_TM_GELU_TANH_GRAD, gm_map_gelu_tanh_grad(w[j], v[j]));
         GM_TM_CASE(GM_TM_SILU_GRAD, gm_map_silu_grad(w[j], v[j]));
@@ -127,7 +149,7 @@ static __device__ __forceinline__ void gm_tm_rope(float v[4], const gm_tm_place 
 /* GM_TM_CHAIN declares the parameters of a list of stages, and GM_TM_GIVEN passes them on. The
    input is `cols` columns of x (rows, x_cols) from x_first on, and the output goes to y
    (rows, y_cols) from y_first on, which fuses slicing and concatenation. Unless all of y is
-   written, cols, y_cols and y_first are multiples of 32. The tensors w0 to w3 (rows, cols) belong
+   written, cols, y_cols and y_first are multiples of 32. The tensors w0 to w3 belong
    to the four stages, and are null if unused. Both y and its bf16 copy `operand` are optional. */
 #define GM_TM_CHAIN                                                                                \
     const float *x, const float *w0, const float *w1, const float *w2, const float *w3, float *y,  \
@@ -144,7 +166,8 @@ static __device__ __forceinline__ void gm_tm_op_chain_run(float v[4], const gm_t
     float w[GM_TM_STAGES][4] = {};
     if (at.row >= rows)
         return;
-    gm_tm_read(v, x + at.row * x_cols + x_first, at, (cols | x_cols | x_first) % 4 == 0);
+    if (x != nullptr)
+        gm_tm_read(v, x + at.row * x_cols + x_first, at, (cols | x_cols | x_first) % 4 == 0);
     if (stages == GM_TM_CROSS_ENTROPY_GRAD || stages == GM_TM_TOKEN_LOSSES_GRAD) {
         const gm_u32 target = reinterpret_cast<const gm_u32 *>(w0)[at.row];
         const float row_max = w1[at.row], sum = w2[at.row];
@@ -163,11 +186,11 @@ static __device__ __forceinline__ void gm_tm_op_chain_run(float v[4], const gm_t
         GM_UNROLL
         for (gm_u32 i = 0; i < GM_TM_STAGES; i++) {
             if (tensors[i] != nullptr)
-                gm_tm_read(w[i], tensors[i] + at.row * cols, at, cols % 4 == 0);
+                gm_tm_with_read(w[i], tensors[i], stages >> GM_TM_STAGE_BITS * i, at, factor);
         }
         GM_UNROLL
         for (gm_u32 i = 0; i < GM_TM_STAGES; i++)
-            gm_tm_stage_apply(stages >> GM_TM_STAGE_BITS * i & 0xff, v, w[i], factor);
+            gm_tm_stage_apply(stages >> GM_TM_STAGE_BITS * i, v, w[i], factor);
     }
     if (y != nullptr)
         gm_tm_write(y + at.row * y_cols + y_first, v, at);
@@ -179,7 +202,7 @@ static __device__ __forceinline__ void gm_tm_op_chain_run(float v[4], const gm_t
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_map(GM_TM_CHAIN GM_GROUP_PARAMS)
 {
-    float v[4];
+    float v[4] = {};
     (void)gm_row_first;
     gm_tm_op_chain_run(v, gm_tm_thread_position(cols), GM_TM_GIVEN);
 }
@@ -191,7 +214,7 @@ void gm_k_tensor_map_codes(GM_TM_CHAIN GM_GROUP_PARAMS)
 {
     const gm_tm_place at = gm_tm_thread_position(cols);
     gm_u32 *codes = reinterpret_cast<gm_u32 *>(operand);
-    float v[4];
+    float v[4] = {};
     (void)gm_row_first;
     if (at.row >= rows)
         return;
@@ -200,37 +223,84 @@ void gm_k_tensor_map_codes(GM_TM_CHAIN GM_GROUP_PARAMS)
     gm_ti_block_quantize<4>(codes, rows, cols, at.row, at.col / GM_INT8_BLOCK, v);
 }
 
-/* Runs the stages and also sums the result's columns, as a bias gradient needs. `part`
-   (segments, y_cols) receives one sum for each segment of 1,024 rows, as from
-   gm_k_sum_rows_columns, and a later kernel adds the segments. The grid is (sets of 32 columns,
-   segments).
+/* A branch's tensor and its outputs, each of which may be null. A stage without a tensor takes the
+   list's result as its w too. */
+struct gm_tm_branch {
+    const float *w;
+    float *y;
+    gm_half4 *operand;
+    float *part;
+};
+#define GM_TM_BRANCH(name)                                                                         \
+    const float *name##_w, float *name##_y, gm_half4 *name##_operand, float *name##_part
+
+/* Turns the list's result v into the branch's, and stores that. */
+static __device__ __forceinline__ void gm_tm_branch_run(float v[4], float w[4], gm_u32 stage,
+                                                        const gm_tm_branch &branch,
+                                                        const gm_tm_place &at)
+{
+    GM_UNROLL
+    for (gm_u32 j = 0; j < 4; j++)
+        w[j] = branch.w == nullptr ? v[j] : w[j];
+    gm_tm_stage_apply(stage, v, w, 0.0f);
+    if (branch.y != nullptr)
+        gm_tm_write(branch.y + at.row * at.cols, v, at);
+    if (branch.operand != nullptr)
+        gm_tm_bf16_write(branch.operand + at.row * (gm_te_row_words(at.cols) / 2), v, at);
+}
+
+/* Runs the stages and the branches, whose stages are in `branch_stages`, and also sums the columns
+   of their results, as the gradients of biases and norms need. A `part` (segments, y_cols) receives
+   one sum for each segment of 1,024 rows, as from gm_k_sum_rows_columns, and a later kernel adds
+   the segments. The grid is (sets of 32 columns, segments).
 
    The rows must be added one by one in ascending order, which rules out a tree reduction or
-   atomics. So the thread block computes tiles of 32 x 32 with double buffering: the first warp sums
-   one tile while the other warps start on the next. Rows past the end add +0. */
+   atomics. So the thread block computes tiles of 32 x 32 with double buffering: one warp for each
+   result sums its tile while the other warps start on the next. Rows past the end add +0. */
 GM_GROUP_KERNEL(256)
-void gm_k_tensor_map_sums(GM_TM_CHAIN, float *part GM_GROUP_PARAMS)
+void gm_k_tensor_map_sums(GM_TM_CHAIN, float *part, gm_u32 branch_stages, GM_TM_BRANCH(a),
+                          GM_TM_BRANCH(b) GM_GROUP_PARAMS)
 {
-    __shared__ __align__(16) float tiles[2][32][32];
+    __shared__ __align__(16) float tiles[2][1 + GM_TM_BRANCHES][32][32];
+    const gm_tm_branch branches[GM_TM_BRANCHES] = {{a_w, a_y, a_operand, a_part},
+                                                   {b_w, b_y, b_operand, b_part}};
     const gm_u32 down = threadIdx.x / 8, across = threadIdx.x % 8 * 4, col = blockIdx.x * 32;
+    const gm_u32 warp = threadIdx.x / 32, lane = threadIdx.x % 32;
     const gm_u64 first = GM_GROUP(1) * GM_DOT_SEGMENT;
+    float *sums = warp == 0 ? part : warp == 1 ? a_part : warp == 2 ? b_part : nullptr;
     float acc = 0.0f;
     _Pragma("unroll 1") for (gm_u32 done = 0; done < GM_DOT_SEGMENT && first + done < rows;
                              done += 32)
     {
-        float(*tile)[32] = tiles[done / 32 % 2];
-        float v[4] = {};
-        gm_tm_op_chain_run(v, {first + done + down, col + across, cols}, GM_TM_GIVEN);
-        *reinterpret_cast<gm_f4 *>(&tile[down][across]) = GM_F4(v[0], v[1], v[2], v[3]);
+        const gm_tm_place at = {first + done + down, col + across, cols};
+        float(*tile)[32][32] = tiles[done / 32 % 2];
+        float v[4] = {}, w[GM_TM_BRANCHES][4] = {};
+        GM_UNROLL
+        for (gm_u32 i = 0; i < GM_TM_BRANCHES; i++) {
+            if (branches[i].w != nullptr && at.row < rows)
+                gm_tm_with_read(w[i], branches[i].w, branch_stages >> GM_TM_STAGE_BITS * i, at,
+                                factor);
+        }
+        gm_tm_op_chain_run(v, at, GM_TM_GIVEN);
+        *reinterpret_cast<gm_f4 *>(&tile[0][down][across]) = GM_F4(v[0], v[1], v[2], v[3]);
+        GM_UNROLL
+        for (gm_u32 i = 0; i < GM_TM_BRANCHES; i++) {
+            float u[4] = {v[0], v[1], v[2], v[3]};
+            if (at.row < rows)
+                gm_tm_branch_run(u, w[i], branch_stages >> GM_TM_STAGE_BITS * i, branches[i], at);
+            if (branches[i].part != nullptr)
+                *reinterpret_cast<gm_f4 *>(&tile[1 + i][down][across]) =
+                    GM_F4(u[0], u[1], u[2], u[3]);
+        }
         __syncthreads();
-        if (threadIdx.x < 32) {
+        if (sums != nullptr) {
             GM_UNROLL
             for (gm_u32 row = 0; row < 32; row++)
-                acc += tile[row][threadIdx.x];
+                acc += tile[warp][row][lane];
         }
     }
-    if (threadIdx.x < 32 && col + threadIdx.x < cols)
-        part[GM_GROUP(1) * y_cols + y_first + col + threadIdx.x] = acc;
+    if (sums != nullptr && col + lane < cols)
+        sums[GM_GROUP(1) * y_cols + y_first + col + lane] = acc;
 }
 
 /* The hashing kernels write all columns of y, so they lack y_cols and y_first. Thread block i
