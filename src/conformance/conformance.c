@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "conformance/case.h"
+#include "conformance/resnet.h"
 #include "conformance/suite.h"
 #include "conformance/training.h"
 
@@ -31,7 +32,7 @@ const char *gm_conformance_part_name(enum gm_conformance_part part)
 
 bool gm_conformance_knows(const char *name)
 {
-    if (strcmp(name, gm_training_setup_bands.name) == 0)
+    if (strcmp(name, gm_training_setup_bands.name) == 0 || strcmp(name, GM_RESNET_NAME) == 0)
         return true;
     for (uint32_t i = 0; i < gm_case_op_count; i++) {
         if (strcmp(gm_case_op_name(&gm_case_ops[i]), name) == 0)
@@ -52,8 +53,9 @@ bool gm_conformance_is_default(const char *name, enum gm_profile profile,
         return profile == device->native
                    ? gm_profile_is_tensor(profile) || device->int8 == GM_INT8_FLOATS
                    : profile == GM_PROFILE_INT8 && device->int8 != GM_INT8_FLOATS;
-    if (name != NULL && (strcmp(name, gm_training_setup_bands.name) == 0 ||
-                         strcmp(name, PARTS[GM_CONFORMANCE_DECODING].name) == 0))
+    if (name != NULL &&
+        (strcmp(name, gm_training_setup_bands.name) == 0 || strcmp(name, GM_RESNET_NAME) == 0 ||
+         strcmp(name, PARTS[GM_CONFORMANCE_DECODING].name) == 0))
         return profile == GM_PROFILE_EXACT;
     /* No device has to offer fast/1. */
     return profile == GM_PROFILE_EXACT || (profile == GM_PROFILE_FAST && device->profiles[profile]);

@@ -1,10 +1,12 @@
 /* Runs each program of the start-up self-tests for tensor cores and for the int8 profiles. They
    reach the fused kernels and large tiles that single operations do not. The reference is the
-   device's own emulation of the same arithmetic. */
+   device's own emulation of the same arithmetic. An exported ResNet follows, under every exact
+   profile. */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "backend/selftest/selftest.h"
+#include "conformance/resnet.h"
 #include "conformance/suite.h"
 
 static void selftest_program_check(struct gm_suite *suite, uint32_t subject, uint32_t index)
@@ -44,10 +46,12 @@ static void int8_matmuls_check(struct gm_suite *suite, uint32_t subject)
 enum gm_status gm_suite_fusions(struct gm_suite *suite, struct gm_error *err)
 {
     const enum gm_profile profile = suite->options->profile;
-    suite->count = profile >= GM_PROFILE_COUNT && gm_suite_wants(suite, "fusions")
-                       ? gm_selftest_case_count(profile)
-                       : 0;
-    for (; suite->index < suite->count; suite->index++) {
+    const uint32_t count = profile >= GM_PROFILE_COUNT && gm_suite_wants(suite, "fusions")
+                               ? gm_selftest_case_count(profile)
+                               : 0;
+    const bool has_resnet = gm_suite_wants(suite, GM_RESNET_NAME);
+    suite->count = count + (has_resnet ? GM_SUITE_RESNET_CASES : 0);
+    for (; suite->index < count; suite->index++) {
         GM_TRY(gm_suite_go_on(suite, err));
         for (uint32_t i = 0; i < suite->subject_count; i++) {
             if (gm_profile_is_int8(profile))
@@ -56,5 +60,5 @@ enum gm_status gm_suite_fusions(struct gm_suite *suite, struct gm_error *err)
                 selftest_program_check(suite, i, suite->index);
         }
     }
-    return GM_OK;
+    return has_resnet ? gm_suite_resnet(suite, err) : GM_OK;
 }

@@ -79,6 +79,12 @@ static enum gm_status check(struct gm_suite *suite, const char *name, const char
     return status;
 }
 
+enum gm_status gm_suite_trace_check(struct gm_suite *suite, const char *name, const char *text,
+                                    const struct gm_trace_case *c, struct gm_error *err)
+{
+    return check(suite, name, text, c, GM_TRACE_ROOTS, err);
+}
+
 /* ---- layouts ---- */
 
 struct shape {

@@ -34,6 +34,15 @@ void gm_suite_report_broken(struct gm_suite *suite, uint32_t subject, const char
 void gm_suite_compare_all(struct gm_conformance_result *result, const struct gm_program *program,
                           const struct gm_tensor *want, const struct gm_tensor *got);
 
+/* A case that compares the roots of a program's trace with those of the reference's values. */
+struct gm_trace_case;
+enum gm_status gm_suite_trace_check(struct gm_suite *suite, const char *name, const char *text,
+                                    const struct gm_trace_case *c,
+                                    struct gm_error *err) GM_MUST_USE;
+/* The cases of resnet.h, which end the part "fusions". */
+enum { GM_SUITE_RESNET_CASES = 2 };
+enum gm_status gm_suite_resnet(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;
+
 /* One per part; each sets suite->count first. */
 enum gm_status gm_suite_golden(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_suite_operations(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;

@@ -1,11 +1,17 @@
 /* Fused CUDA kernels (backends/cuda/fuse/fuse.h) must give the same outputs, hashes and
    intermediate values as the CPU. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "../backend/shapes.h"
 #include "../backend/subject.h"
 #include "backends/cuda/device.h"
+#include "base/mem.h"
+#include "conformance/draw.h"
+#include "conformance/resnet.h"
 #include "gm_test.h"
+#include "gm_trials.h"
+#include "kernels/num/broadcast.h"
 #include "kit.h"
 #include "small_models.h"
 
@@ -20,44 +26,88 @@ static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace t
     return plan;
 }
 
-static uint64_t fused_norm_launch_count(void)
+/* Only a fused program launches these kernels. */
+static uint64_t fused_launch_count(void)
 {
-    return cuda_counter("gm_k_tensor_norm") + cuda_counter("gm_k_tensor_norm_codes");
+    return cuda_counter("gm_k_tensor_norm") + cuda_counter("gm_k_tensor_norm_codes") +
+           cuda_counter("gm_k_tensor_map_sums");
 }
 
 /* Compares the GPU with the CPU without hashing, with hashing, and with intermediate values read
-   out, each under the plain and the smallest memory plan. Some of these runs must launch `kernel`.
-   A GPU without bf16 runs the profile int8/1, unless the program has int8/2. */
-static void expect_gpu_matches_cpu(const char *capability, enum gm_warpgroups warpgroups,
-                                   const char *kernel, struct gm_program *program)
+   out, each under the plain and the smallest memory plan. Frees the program. */
+static void expect_same_bits(struct gm_device *device, struct gm_program *program,
+                             enum gm_profile profile, uint32_t classes)
 {
-    setenv("GM_FAKE_CUDA_CAPABILITY", capability, 1);
-    struct gm_device *device = cuda_open(NULL), *processor = processor_open();
-    const enum gm_profile profile = program->profile == GM_PROFILE_INT8_2  ? GM_PROFILE_INT8_2
-                                    : gm_profile_is_tensor(device->native) ? device->native
-                                                                           : GM_PROFILE_INT8;
-    device->warpgroups = warpgroups;
-    gm_cuda_device_of(device)->tuning.compute_units =
-        1; /* With one multiprocessor, even small matmuls use large tiles. */
+    struct gm_device *processor = processor_open();
     gm_program_profile_set(program, profile);
     for (int i = 0; i < 6; i++) {
         const enum gm_trace trace = i < 2 ? GM_TRACE_NONE : GM_TRACE_ROOTS;
-        const uint64_t limit = i % 2 == 0 ? UINT64_MAX : 0, before = fused_norm_launch_count();
+        const uint64_t limit = i % 2 == 0 ? UINT64_MAX : 0, before = fused_launch_count();
         const struct subject subject = {.program = program,
                                         .profile = profile,
-                                        .classes = SMALL_CLASSES,
+                                        .classes = classes,
                                         .iterations = 1,
                                         .tapped = i >= 4};
         const struct gm_hash want =
             subject_run(processor, &subject, plan_of(program, trace, limit));
         const struct gm_hash got = subject_run(device, &subject, plan_of(program, trace, limit));
         cr_assert(gm_hash_equal(&got, &want), "case %d", i);
-        cr_assert_gt(fused_norm_launch_count(), before, "case %d was not fused", i);
+        cr_assert_gt(fused_launch_count(), before, "case %d was not fused", i);
     }
-    cr_assert_gt(cuda_counter(kernel), 0);
     gm_program_free(program);
-    device->ops->close(device);
     processor->ops->close(processor);
+}
+
+static struct gm_device *card_open(const char *capability)
+{
+    setenv("GM_FAKE_CUDA_CAPABILITY", capability, 1);
+    struct gm_device *device = cuda_open(NULL);
+    gm_cuda_device_of(device)->tuning.compute_units =
+        1; /* With one multiprocessor, even small matmuls use large tiles. */
+    return device;
+}
+
+/* Some of the runs must launch `kernel`. A GPU without bf16 runs the profile int8/1, unless the
+   program has int8/2. */
+static void expect_gpu_matches_cpu(const char *capability, enum gm_warpgroups warpgroups,
+                                   const char *kernel, struct gm_program *program)
+{
+    struct gm_device *device = card_open(capability);
+    const enum gm_profile profile = program->profile == GM_PROFILE_INT8_2  ? GM_PROFILE_INT8_2
+                                    : gm_profile_is_tensor(device->native) ? device->native
+                                                                           : GM_PROFILE_INT8;
+    device->warpgroups = warpgroups;
+    expect_same_bits(device, program, profile, SMALL_CLASSES);
+    cr_assert_gt(cuda_counter(kernel), 0);
+    device->ops->close(device);
+}
+
+static void expect_resnet_matches_cpu(const char *capability, enum gm_profile profile)
+{
+    struct gm_device *device = card_open(capability);
+    struct gm_program *program;
+    cr_assert_eq(gm_resnet_program(2, &program, NULL), GM_OK);
+    expect_same_bits(device, program, profile, GM_RESNET_CLASSES);
+    cr_assert_gt(cuda_counter("gm_k_window_depthwise"), 0);
+    device->ops->close(device);
+}
+
+Test(cuda_fuse, a_resnet_in_bf16)
+{
+    expect_resnet_matches_cpu("89", GM_PROFILE_TENSOR24);
+}
+
+Test(cuda_fuse, a_resnet_in_f32)
+{
+    expect_resnet_matches_cpu("75", GM_PROFILE_EXACT);
+}
+
+Test(cuda_fuse, a_gpt2_in_f32)
+{
+    struct gm_device *device = card_open("89");
+    expect_same_bits(device, shape_program(&(struct shape){SMALL_GPT2, 1, 9, 0, 0}),
+                     GM_PROFILE_EXACT, SMALL_CLASSES);
+    device->ops->close(device);
 }
 
 Test(cuda_fuse, a_whole_gpt2)
@@ -211,4 +261,71 @@ Test(cuda_fuse, warpgroups_write_copies_and_leave_hashes)
 {
     expect_gpu_matches_cpu("90", GM_WARPGROUPS_ALWAYS, "gm_k_hash_chunks_tree",
                            layer_program(37, 40, 64, GM_OP_MATMUL));
+}
+
+/* ---- random elementwise operations ---- */
+
+enum { MIX_ROWS = 6, MIX_NODES = 24 };
+
+/* Adds an operation that broadcasts a new input, in any of the ways that the shapes allow. */
+static gm_value broadcast_add(struct gm_builder *b, struct gm_draw *draw, gm_value x, uint64_t cols)
+{
+    static const uint64_t ways[][3] = {{6, 1, 1}, {3, 1, 2}, {1, 1, 6}, {2, 3, 3}, {1, 1, 2}};
+    static const enum gm_op ops[] = {GM_OP_COMBINE, GM_OP_COMBINE, GM_OP_COMPARE, GM_OP_REPEAT};
+    const uint64_t *way = ways[gm_draw_range(draw, 0, 4)], narrow = gm_draw_range(draw, 0, 2) == 0;
+    const enum gm_op op = ops[gm_draw_range(draw, 0, 3)];
+    const uint64_t how = gm_draw_range(draw, 0, op == GM_OP_COMBINE ? GM_COMBINE_KEEP : 15);
+    const uint64_t attrs[] = {way[0], way[1], narrow, how};
+    char name[16];
+    (void)snprintf(name, sizeof name, "v%u", gm_draw_u32(draw));
+    const gm_value v = matrix_add(b, name, way[2], narrow ? 1 : cols);
+    return op == GM_OP_REPEAT
+               ? gm_builder_node(b, op, 1, &v, attrs, 2, (uint64_t[]){MIX_ROWS, cols})
+               : gm_builder_node(b, op, 2, (gm_value[]){x, v}, attrs, 0, NULL);
+}
+
+/* Each operation reads recent values, so chains and branches of all kinds arise. Some values have
+   their columns summed, some feed a matmul, and some are hashed. */
+static struct gm_program *mixed_program(uint64_t seed)
+{
+    static const enum gm_op ops[] = {GM_OP_RELU, GM_OP_SILU, GM_OP_ADD,      GM_OP_SUB,
+                                     GM_OP_MUL,  GM_OP_MUL,  GM_OP_RELU_GRAD};
+    const uint64_t cols = (uint64_t[]){64, 7, 128}[seed % 3];
+    struct gm_draw draw = {.seed = seed};
+    struct gm_builder *b = gm_builder_new();
+    struct gm_program *program;
+    struct gm_error err = {0};
+    gm_value values[MIX_NODES] = {matrix_add(b, "a", MIX_ROWS, cols),
+                                  matrix_add(b, "b", MIX_ROWS, cols)};
+    const gm_value weights = matrix_add(b, "w", cols, 3);
+    for (uint32_t n = 2; n < MIX_NODES; n++) {
+        const gm_value in[2] = {values[n - gm_draw_range(&draw, 1, 2)],
+                                values[n - gm_draw_range(&draw, 1, gm_u64_min(n, 6))]};
+        const uint64_t kind = gm_draw_range(&draw, 0, 10), use = gm_draw_range(&draw, 0, 5);
+        char name[16];
+        (void)snprintf(name, sizeof name, "y%u", n);
+        values[n] = kind < 7 ? node_add(b, ops[kind], kind < 2 ? 1 : 2, in)
+                             : broadcast_add(b, &draw, in[0], cols);
+        if (use == 0 || n == MIX_NODES - 1)
+            gm_builder_output(b, name,
+                              node_add(b, GM_OP_MATMUL, 2, (gm_value[]){values[n], weights}));
+        else if (use < 3)
+            gm_builder_output(b, name, node_add(b, GM_OP_SUM_ROWS, 1, &values[n]));
+    }
+    /* This sum is always fused, which shows that the program was. */
+    const gm_value last = node_add(b, GM_OP_RELU, 1, &values[MIX_NODES - 1]);
+    gm_builder_output(b, "last", node_add(b, GM_OP_SUM_ROWS, 1, &last));
+    cr_assert_eq(gm_builder_finish(b, &program, &err), GM_OK, "%s", err.text);
+    for (uint32_t n = 0; n < program->node_count; n++)
+        program->nodes[n].commit = gm_draw_range(&draw, 0, 5) == 0;
+    return program;
+}
+
+Test(cuda_fuse, random_elementwise_operations)
+{
+    struct gm_device *device = card_open("89");
+    for (uint64_t seed = 0; seed < gm_trials(200, 6, 2); seed++)
+        expect_same_bits(device, mixed_program(seed),
+                         seed % 2 == 0 ? GM_PROFILE_EXACT : GM_PROFILE_TENSOR24, 0);
+    device->ops->close(device);
 }
