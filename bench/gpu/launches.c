@@ -1,6 +1,7 @@
-/* Lists the kernel launches of one program of an 8B QLoRA job for bench/gpu/count, as one JSON
-   object per line. The last line has the totals, the market simulator's estimate of the time for
-   hashing all tensors, and the copies to and from host memory. No kernel is run. */
+/* Lists the kernel launches of one program of an 8B QLoRA job or of an exported model for
+   bench/gpu/count, as one JSON object per line. The last line has the totals, the market
+   simulator's estimate of the time for hashing all tensors, and the copies to and from host memory.
+   No kernel is run. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
@@ -21,10 +22,10 @@ static void launch_print(const struct traffic_launch *launch)
 {
     printf("{\"kernel\": \"%s\", \"root\": %s, \"aside\": %s, \"bytes\": %" PRIu64
            ", \"hashed_bytes\": %" PRIu64 ", \"flops\": %" PRIu64
-           ", \"node\": %u, \"joins\": %s}\n",
+           ", \"node\": %u, \"launches\": %" PRIu64 "}\n",
            gm_kernel_name(launch->step->kernel), launch->step->root ? "true" : "false",
            launch->step->aside ? "true" : "false", launch->bytes, launch->hashed_bytes,
-           launch->flops, launch->step->node, launch->joins ? "true" : "false");
+           launch->flops, launch->step->node, launch->launches);
 }
 
 static void transfers_print(const struct gm_plan *plan)
@@ -87,11 +88,23 @@ static enum gm_status gpt2_program_make(uint32_t tokens, struct gm_program **out
     return status;
 }
 
-/* Builds the program that `kind` names. `sizes` is the number of tokens for "gradient" and "gpt2",
-   the number of summed gradients for "update" and "reduction", CONTEXT[,ANSWERS] for "decoding" (64
-   answers by default), and a shape otherwise. */
-static enum gm_status program_make(const char *kind, const char *sizes, enum gm_profile profile,
-                                   struct gm_program **out)
+static enum gm_status model_make(const char *path, struct gm_model **out)
+{
+    struct gm_error err = {};
+    const enum gm_status status =
+        path == nullptr ? gm_shape_model_new(&gm_shapes[GM_SHAPE_8B], GM_DTYPE_NF4, out, &err)
+                        : gm_model_load(path, false, out, &err);
+    if (status != GM_OK)
+        (void)fprintf(stderr, "bench_launches: %s\n", err.text);
+    return status;
+}
+
+/* Builds the program that `kind` names, for the exported graph at `path` if that is not NULL.
+   `sizes` is the number of tokens for "gradient" and "gpt2", or of a graph's samples, the number of
+   summed gradients for "update" and "reduction", CONTEXT[,ANSWERS] for "decoding" (64 answers by
+   default), and a shape otherwise. */
+static enum gm_status program_make(const char *kind, const char *sizes, const char *path,
+                                   enum gm_profile profile, struct gm_program **out)
 {
     char *end;
     const uint32_t size = (uint32_t)strtoul(sizes, &end, 10);
@@ -111,10 +124,11 @@ static enum gm_status program_make(const char *kind, const char *sizes, enum gm_
     struct gm_model *model;
     if (strcmp(kind, "gpt2") == 0)
         return gpt2_program_make(size, out);
-    GM_TRY(gm_shape_model_new(&gm_shapes[GM_SHAPE_8B], GM_DTYPE_NF4, &model, NULL));
+    GM_TRY(model_make(path, &model));
     enum gm_status status = GM_USAGE;
     if (strcmp(kind, "gradient") == 0)
-        status = gm_train_grad_program(model, 1, size, out, NULL);
+        status = gm_train_grad_program(model, path != NULL ? size : 1, path != NULL ? 1 : size, out,
+                                       NULL);
     model->packed = strcmp(kind, "grpo") == 0;
     if (strcmp(kind, "packed") == 0 || strcmp(kind, "grpo") == 0 || strcmp(kind, "check") == 0)
         status = shaped_program_make(model, kind, sizes, out);
@@ -132,10 +146,10 @@ int main(int argc, char **argv)
 {
     enum gm_profile profile;
     struct gm_program *program;
-    if (argc != 6 || !gm_profile_find(argv[1], &profile) ||
-        program_make(argv[4], argv[5], profile, &program) != GM_OK) {
+    if (argc < 6 || argc > 7 || !gm_profile_find(argv[1], &profile) ||
+        program_make(argv[4], argv[5], argv[6], profile, &program) != GM_OK) {
         (void)fputs("usage: bench_launches PROFILE untraced|traced|audited GB[,HOST_GB] "
-                    "gradient|gpt2|packed|grpo|check|reduction|update|decoding SIZE\n",
+                    "gradient|gpt2|packed|grpo|check|reduction|update|decoding SIZE [GRAPH]\n",
                     stderr);
         return 2;
     }

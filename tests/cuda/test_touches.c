@@ -5,6 +5,7 @@
 #include "../backend/shapes.h"
 #include "../backend/subject.h"
 #include "backends/cuda/device.h"
+#include "conformance/resnet.h"
 #include "gm_test.h"
 #include "kit.h"
 #include "small_models.h"
@@ -12,12 +13,12 @@
 
 enum { RUNS = 2 }; /* subject_run runs a program twice. */
 
-static void expect_traffic_as_counted(const struct shape *shape, enum gm_profile profile,
-                                      enum gm_trace trace, const char *kernel)
+static void expect_traffic_as_counted(struct gm_program *program, uint32_t classes,
+                                      enum gm_profile profile, enum gm_trace trace,
+                                      const char *kernel)
 {
     setenv("GM_FAKE_CUDA_CAPABILITY", "89", 1);
     struct gm_device *device = cuda_open(NULL);
-    struct gm_program *program = shape_program(shape);
     gm_cuda_device_of(device)->tuning.compute_units =
         1; /* With one multiprocessor, even small matmuls use large tiles. */
     struct gm_tuning tuning = gm_cuda_device_of(device)->tuning;
@@ -26,7 +27,7 @@ static void expect_traffic_as_counted(const struct shape *shape, enum gm_profile
     tuning.int8 = device->int8;
     gm_program_profile_set(program, profile);
     const struct subject subject = {
-        .program = program, .profile = profile, .classes = SMALL_CLASSES, .iterations = 1};
+        .program = program, .profile = profile, .classes = classes, .iterations = 1};
     cr_assert_eq(gm_plan_new(program, trace, &plan, NULL), GM_OK);
     const struct traffic counted = traffic_of(plan, &tuning, &(struct traffic_options){0});
     const uint64_t bytes = cuda_counter("bytes"), kernels = cuda_counter("kernels");
@@ -41,24 +42,36 @@ static void expect_traffic_as_counted(const struct shape *shape, enum gm_profile
 
 Test(cuda_touches, a_whole_gpt2)
 {
-    expect_traffic_as_counted(&(struct shape){SMALL_GPT2, 1, 64, 0, 0}, GM_PROFILE_TENSOR24,
-                              GM_TRACE_NONE, "gm_k_tensor_map_sums");
+    expect_traffic_as_counted(shape_program(&(struct shape){SMALL_GPT2, 1, 64, 0, 0}),
+                              SMALL_CLASSES, GM_PROFILE_TENSOR24, GM_TRACE_NONE,
+                              "gm_k_tensor_map_sums");
 }
 
 Test(cuda_touches, a_traced_adapter)
 {
-    expect_traffic_as_counted(&(struct shape){SMALL_LLAMA, 3, 32, 4, GM_DTYPE_BF16},
-                              GM_PROFILE_TENSOR24, GM_TRACE_ROOTS, "gm_k_tensor_chunks_tree");
+    expect_traffic_as_counted(shape_program(&(struct shape){SMALL_LLAMA, 3, 32, 4, GM_DTYPE_BF16}),
+                              SMALL_CLASSES, GM_PROFILE_TENSOR24, GM_TRACE_ROOTS,
+                              "gm_k_tensor_chunks_tree");
 }
 
 Test(cuda_touches, a_traced_adapter_in_int8)
 {
-    expect_traffic_as_counted(&(struct shape){SMALL_WIDE_LLAMA, 2, 64, 4, GM_DTYPE_NF4},
-                              GM_PROFILE_INT8, GM_TRACE_ROOTS, "gm_k_tensor_thin");
+    expect_traffic_as_counted(
+        shape_program(&(struct shape){SMALL_WIDE_LLAMA, 2, 64, 4, GM_DTYPE_NF4}), SMALL_CLASSES,
+        GM_PROFILE_INT8, GM_TRACE_ROOTS, "gm_k_tensor_thin");
 }
 
 Test(cuda_touches, a_traced_adapter_in_f32)
 {
-    expect_traffic_as_counted(&(struct shape){SMALL_WIDE_LLAMA, 2, 64, 4, GM_DTYPE_NF4},
-                              GM_PROFILE_EXACT, GM_TRACE_ROOTS, "gm_k_widen");
+    expect_traffic_as_counted(
+        shape_program(&(struct shape){SMALL_WIDE_LLAMA, 2, 64, 4, GM_DTYPE_NF4}), SMALL_CLASSES,
+        GM_PROFILE_EXACT, GM_TRACE_ROOTS, "gm_k_widen");
+}
+
+Test(cuda_touches, a_resnet)
+{
+    struct gm_program *program;
+    cr_assert_eq(gm_resnet_program(2, &program, NULL), GM_OK);
+    expect_traffic_as_counted(program, GM_RESNET_CLASSES, GM_PROFILE_TENSOR24, GM_TRACE_NONE,
+                              "gm_k_tensor_window_tiles");
 }

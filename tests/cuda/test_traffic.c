@@ -2,6 +2,7 @@
    tensor24/2 or int8/1, on a GPU with 128 multiprocessors. No kernel runs. The printed lines are
    those in bench/results/gpu.md. */
 #include <stdio.h>
+#include <string.h>
 
 #include "../backend/shapes.h"
 #include "backend/selftest/selftest.h"
@@ -106,6 +107,94 @@ Test(cuda_traffic, steps_fit_are_fused_and_move_no_more_than_was_recorded)
     }
 }
 
+/* ---- counts that were worked out by hand ---- */
+
+static struct traffic_launch by_kernel[GM_KERNEL_ALL_COUNT];
+
+static void launch_record(const struct traffic_launch *launch)
+{
+    struct traffic_launch *sum = &by_kernel[launch->step->kernel];
+    sum->bytes += launch->bytes;
+    sum->flops += launch->flops;
+    sum->launches += launch->launches;
+}
+
+/* Counts a program of one operation on two inputs. `dims` is the shape of a weight's gradient. */
+static void operation_count(enum gm_profile profile, enum gm_op op, const uint64_t *attrs,
+                            const uint64_t a[4], const uint64_t b[4], const uint64_t *dims)
+{
+    const struct gm_tuning tuning = traffic_tuning(profile);
+    struct gm_builder *builder = gm_builder_new();
+    struct gm_program *program;
+    struct gm_plan *plan;
+    gm_value in[2];
+    for (int i = 0; i < 2; i++)
+        in[i] = gm_builder_input(builder, GM_SOURCE_TENSOR, i == 0 ? "a" : "b",
+                                 gm_tensor_desc_make(GM_DTYPE_F32, 4, i == 0 ? a : b));
+    gm_builder_output(builder, "y",
+                      gm_builder_node(builder, op, 2, in, attrs, dims != NULL ? 4 : 0, dims));
+    cr_assert_eq(gm_builder_finish(builder, &program, NULL), GM_OK);
+    gm_program_profile_set(program, profile);
+    cr_assert_eq(gm_plan_new(program, GM_TRACE_NONE, &plan, NULL), GM_OK);
+    memset(by_kernel, 0, sizeof by_kernel);
+    (void)traffic_of(plan, &tuning, &(struct traffic_options){.each = launch_record});
+    gm_plan_free(plan);
+    gm_program_free(program);
+}
+
+static void expect_counts(enum gm_kernel kernel, uint64_t launches, uint64_t bytes, uint64_t flops)
+{
+    cr_expect_eq(by_kernel[kernel].launches, launches, "%s", gm_kernel_name(kernel));
+    cr_expect_eq(by_kernel[kernel].bytes, bytes, "%s", gm_kernel_name(kernel));
+    cr_expect_eq(by_kernel[kernel].flops, flops, "%s", gm_kernel_name(kernel));
+}
+
+/* These convolve 16 channels to 24 with a window of 3 x 3, so a result has 144 terms, which bf16
+   pads to 160. Two images of 8 x 8 have 128 positions. */
+static const uint64_t SAME[] = {1, 1, 1, 1, 1, 1, 1}, WEIGHTS[] = {24, 16, 3, 3};
+enum { X = 128 * 16, W = 24 * 144, Y = 128 * 24, TILE = 128 * 64 };
+
+Test(cuda_traffic, a_convolution_counts_its_tensors_and_whole_tiles)
+{
+    const uint64_t x[] = {2, 8, 8, 16};
+    operation_count(GM_PROFILE_EXACT, GM_OP_CONV, SAME, x, WEIGHTS, NULL);
+    expect_counts(GM_KERNEL_window_tiles, 1, 4 * (X + W + Y), 2 * TILE * 144);
+    expect_counts(GM_KERNEL_permute_tiles, 1, 4 * (W + W), 0);
+    operation_count(GM_PROFILE_TENSOR24, GM_OP_CONV, SAME, x, WEIGHTS, NULL);
+    expect_counts(GM_KERNEL_tensor_window_tiles, 1, 4 * (X + W + Y), 2 * TILE * 160);
+    operation_count(GM_PROFILE_TENSOR24, GM_OP_CONV, (uint64_t[]){1, 1, 1, 1, 1, 1, 16}, x,
+                    (uint64_t[]){16, 1, 3, 3}, NULL);
+    expect_counts(GM_KERNEL_window_depthwise, 1, 4 * (X + 16 * 9 + X), 2 * X * 9);
+}
+
+/* Nine times the images have 1,152 positions, which are two segments. 144 rows are two tiles. */
+Test(cuda_traffic, the_gradient_of_weights_counts_the_chains_of_its_segments)
+{
+    operation_count(GM_PROFILE_EXACT, GM_OP_CONV_GRAD_W, SAME, (uint64_t[]){18, 8, 8, 16},
+                    (uint64_t[]){18, 8, 8, 24}, WEIGHTS);
+    expect_counts(GM_KERNEL_window_tiles, 1, 4 * (9 * X + 9 * Y + 2 * W), 2 * 2 * TILE * 1152);
+    expect_counts(GM_KERNEL_total_segments, 1, 4 * (2 * W + W), 0);
+}
+
+Test(cuda_traffic, the_channels_first_count_their_products_and_what_is_unfolded)
+{
+    const uint64_t x[] = {2, 16, 8, 8};
+    operation_count(GM_PROFILE_EXACT, GM_OP_CONV2D, SAME, x, WEIGHTS, NULL);
+    expect_counts(GM_KERNEL_conv_64, 1, 4 * (X + W + Y), 2 * Y * 144);
+    operation_count(GM_PROFILE_TENSOR24, GM_OP_CONV2D, SAME, x, WEIGHTS, NULL);
+    expect_counts(GM_KERNEL_tensor_windows, 1, 4 * X + 2 * 128 * 160, 0);
+}
+
+Test(cuda_traffic, a_grid_of_more_than_65535_rows_counts_as_several_launches)
+{
+    operation_count(GM_PROFILE_EXACT, GM_OP_COMBINE, (uint64_t[]){1 << 17, 1, 0, 0},
+                    (uint64_t[]){2, 256, 256, 3}, (uint64_t[]){1, 1, 1, 3}, NULL);
+    expect_counts(GM_KERNEL_combine, 3, 4 * (2 * (3 << 17) + 3), 0);
+}
+
+/* ---- the start-up test ---- */
+
+enum { MAP_BRANCH_W = 21 }; /* the tensor of the second branch of gm_k_tensor_map_sums */
 enum { ANY_ARGS = 0, PRODUCT_ADDEND = 3, PRODUCT_COPY = 5, ATTENTION_COPY = 6 };
 
 /* Returns whether some step launches `kernel` with a tensor as argument number `arg`, or with any
@@ -134,6 +223,7 @@ static void tensor_steps_check(const struct gm_steps *steps, const struct gm_cud
         cr_assert(is_launched(steps, GM_KERNEL_tensor_attention_256, ATTENTION_COPY));
         cr_assert(is_launched(steps, GM_KERNEL_tensor_attention_512, ATTENTION_COPY));
         cr_assert(is_launched(steps, GM_KERNEL_tensor_experts, ANY_ARGS));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_window_tiles, ANY_ARGS));
         cr_assert(is_launched(steps, GM_KERNEL_tensor_chunks_tree, ANY_ARGS));
         cr_assert(is_launched(steps, GM_KERNEL_tensor_map_hashes, ANY_ARGS));
         cr_assert(is_launched(steps, GM_KERNEL_tensor_matmul_128, PRODUCT_ADDEND));
@@ -186,6 +276,7 @@ static void start_up_check(enum gm_profile profile, uint32_t units, enum gm_warp
     cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
     cr_assert_eq(gm_cuda_fuse(&steps, &tuning, false, &fused, NULL), GM_OK);
     cr_assert_not_null(fused.offsets, "%u multiprocessors", units);
+    cr_assert(is_launched(&steps, GM_KERNEL_tensor_map_sums, MAP_BRANCH_W));
     if (profile == GM_PROFILE_INT8)
         int8_steps_check(&steps, units);
     else

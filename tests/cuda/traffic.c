@@ -8,13 +8,16 @@
 #include "backend/lower/lower_int8.h"
 #include "backends/cuda/device.h"
 #include "backends/cuda/fuse/fuse.h"
+#include "backends/cuda/launch.h"
 #include "base/mem.h"
+#include "core/ops/node_window.h"
 #include "core/profile.h"
 #include "kernels/num/dot.h"
+#include "kernels/num/int8.h"
 
 enum { HASH_BYTES = 32 }; /* the size of the hash of one 16 x 16 chunk */
 /* positions of the matmul kernels' arguments */
-enum { ADDEND = 3, Y, COPY, HASHES, M, N, WORDS, SEGMENTS = 11 };
+enum { ADDEND = 3, Y, COPY, HASHES, M, N, WORDS, FLAGS, SEGMENTS };
 
 struct launch {
     const struct gm_program *program;
@@ -89,13 +92,26 @@ static uint64_t tensor_matmul_bytes(const struct launch *l)
            epilogue_bytes(l, m, n);
 }
 
-/* Returns the traffic of one int8 matmul launch, which covers a slice of the columns. */
+/* Returns the size of the table by which a convolution's windows find their blocks of codes. */
+static uint64_t int8_table_bytes(uint64_t rows, uint64_t terms)
+{
+    return 8 * rows * terms / GM_INT8_BLOCK;
+}
+
+/* Returns the traffic of one int8 matmul launch, which covers a slice of the columns. If K is
+   split, each row of the grid writes a result, and a later launch reads them all. */
 static uint64_t int8_matmul_bytes(const struct launch *l)
 {
+    const struct gm_tensor_desc *image = &l->program->values[l->node->inputs[0]];
     const uint64_t m = l->args[M].number, n = l->args[SEGMENTS].number;
-    const uint64_t terms = 4 * l->args[WORDS].number;
-    return 4 * (gm_lower_int8_operand_words(m, terms) + gm_lower_int8_operand_words(n, terms) +
-                m * n) +
+    const uint64_t terms = 4 * l->args[WORDS].number, flags = l->args[FLAGS].number;
+    const uint64_t left =
+        flags & GM_INT8_INDIRECT
+            ? 4 * gm_lower_int8_operand_words(gm_tensor_rows(image), gm_tensor_cols(image)) +
+                  int8_table_bytes(m, terms)
+            : 4 * gm_lower_int8_operand_words(m, terms);
+    const uint64_t results = flags & GM_INT8_SPLIT ? 2 * l->step->rows : 1;
+    return left + 4 * (gm_lower_int8_operand_words(n, terms) + results * m * n) +
            epilogue_bytes(l, m, n);
 }
 
@@ -162,19 +178,42 @@ static uint64_t cached_attention_bytes(const struct launch *l)
            (reads_cache ? keys * half_row_bytes + gm_tensor_size_bytes(q) : 0);
 }
 
-/* Returns the traffic of a kernel that convolves or unfolds, or 0 for any other kernel. */
-static uint64_t conv_bytes(const struct launch *l)
+/* Returns how many terms the results of a convolution with the channels last have. Of a strided
+   gradient of x, that is the sum over its phases. */
+static uint64_t window_terms(const struct launch *l)
 {
-    const enum gm_kernel kernel = l->step->kernel;
-    if (kernel == GM_KERNEL_tensor_windows) /* Each part is taken to read the whole image. */
-        return argument_bytes(l, 0) + operand_bytes(l->args[17].number, l->args[19].number);
-    if (kernel != GM_KERNEL_window_tiles && kernel != GM_KERNEL_tensor_window_tiles)
-        return 0;
-    /* The chains of a weight's gradient are written for each segment, and then read again. */
-    const uint64_t segments =
-        gm_lower_segments(gm_tensor_rows(&l->program->values[l->node->inputs[1]]));
-    const uint64_t chains = gm_tensor_size_bytes(&l->program->values[l->node->output_first]);
-    return tensors_bytes(l, 0) + (l->args[3].kind == GM_STEP_VALUE ? 0 : 2 * segments * chains);
+    const struct gm_tensor_desc *values = l->program->values, *right = &values[l->node->inputs[1]];
+    const struct gm_window s =
+        gm_node_window(l->node, &values[l->node->inputs[0]], right, &values[l->node->output_first]);
+    if (l->node->op == GM_OP_CONV_GRAD_W)
+        return gm_tensor_rows(right);
+    return (uint64_t)s.kh * s.kw * (l->node->op == GM_OP_CONV ? s.c : s.o) / s.groups;
+}
+
+/* A weight's gradient writes a chain for each segment, and a later launch reads them all. The other
+   passes keep the total of their segments in the result, which they therefore read too. */
+static uint64_t window_bytes(const struct launch *l)
+{
+    const uint64_t segments = gm_lower_segments(window_terms(l));
+    const uint64_t result = gm_tensor_size_bytes(&l->program->values[l->node->output_first]);
+    if (l->step->kernel == GM_KERNEL_total_segments)
+        return (segments + 1) * result;
+    if (l->step->kernel == GM_KERNEL_permute_tiles)
+        return 2 * argument_bytes(l, 0);
+    const bool splits = l->node->op == GM_OP_CONV_GRAD_W;
+    const uint64_t turned = gm_tensor_size_bytes(&l->program->values[l->node->inputs[1]]);
+    return tensors_bytes(l, 0) + (l->args[1].kind == GM_STEP_SCRATCH ? turned : 0) +
+           (segments == 1 ? 0
+            : splits      ? segments * result
+                          : result);
+}
+
+/* A partial tile of 128 x 64 costs as much as a whole one, and so does a partial step of terms. */
+static uint64_t window_flops(const struct launch *l, uint64_t step_terms)
+{
+    enum { GROUPS = 18 };
+    return 2 * l->step->count * l->args[GROUPS].number * 128 * 64 *
+           gm_u64_divide_up(window_terms(l), step_terms) * step_terms;
 }
 
 /* Returns the FLOPs of a launch of a convolution with the channels first. It may have only some
@@ -190,6 +229,13 @@ static uint64_t conv2d_flops(const struct launch *l)
                : all / gm_u64_max(terms, 1) * gm_u64_min(own, segments->number * GM_DOT_SEGMENT);
 }
 
+/* Returns what a fused elementwise kernel reads of its input, if it has one. Argument `rows` and
+   the next one give the size. */
+static uint64_t chain_input_bytes(const struct launch *l, uint32_t rows)
+{
+    return l->args->kind == GM_STEP_VALUE ? 4 * l->args[rows].number * l->args[rows + 1].number : 0;
+}
+
 static uint64_t launch_traffic_bytes(const struct launch *l)
 {
     const struct gm_step_arg *a = l->args;
@@ -198,6 +244,8 @@ static uint64_t launch_traffic_bytes(const struct launch *l)
     case GM_KERNEL_tensor_operand:
         return l->step->rows *
                (4 * a[2].number * a[6].number + operand_bytes(a[2].number, a[6].number));
+    case GM_KERNEL_tensor_windows: /* Each part is taken to read the whole image. */
+        return argument_bytes(l, 0) + operand_bytes(a[17].number, a[19].number);
     case GM_KERNEL_tensor_weights:
         return argument_bytes(l, 0) + operand_bytes(a[2].number, a[3].number);
     case GM_KERNEL_tensor_weights_turned:
@@ -205,10 +253,10 @@ static uint64_t launch_traffic_bytes(const struct launch *l)
     case GM_KERNEL_tensor_map: /* These kernels may read and write only some of the columns. */
     case GM_KERNEL_tensor_map_codes:
     case GM_KERNEL_tensor_map_sums:
-        return 4 * a[7].number * a[8].number + tensors_bytes(l, 1) * a[8].number / a[11].number;
+        return chain_input_bytes(l, 7) + tensors_bytes(l, 1) * a[8].number / a[11].number;
     case GM_KERNEL_tensor_map_hashes:
     case GM_KERNEL_tensor_map_hashes_codes:
-        return 4 * a[12].number * a[13].number + tensors_bytes(l, 1) + HASH_BYTES * l->step->count;
+        return chain_input_bytes(l, 12) + tensors_bytes(l, 1) + HASH_BYTES * l->step->count;
     case GM_KERNEL_hash_chunks_tree:
         return l->step->rows * (argument_bytes(l, 0) + HASH_BYTES * l->step->count);
     case GM_KERNEL_hash_parents_tree:
@@ -222,6 +270,16 @@ static uint64_t launch_traffic_bytes(const struct launch *l)
         return int8_matmul_bytes(l);
     case GM_KERNEL_int8_codes_tile:
         return int8_quantize_bytes(l);
+    case GM_KERNEL_int8_window_table:
+        return int8_table_bytes(
+            items, gm_u64_divide_up(gm_tensor_cols(&l->program->values[l->node->inputs[0]]),
+                                    GM_INT8_BLOCK) *
+                       GM_INT8_BLOCK);
+    case GM_KERNEL_int8_window_weights: /* Each slice is taken to read all weights. */
+        return argument_bytes(l, 0) +
+               4 * gm_lower_int8_operand_words(l->step->count, l->step->rows * GM_INT8_BLOCK);
+    case GM_KERNEL_int8_window_codes_tile:
+        return argument_bytes(l, 0) + 4 * gm_lower_int8_operand_words(a[17].number, a[18].number);
     case GM_KERNEL_tensor_thin:
         return argument_bytes(l, 0) + argument_bytes(l, 1) + argument_bytes(l, Y) +
                epilogue_bytes(l, a[M].number, a[N].number);
@@ -321,7 +379,13 @@ static uint64_t flops_of(const struct launch *l)
     case GM_KERNEL_conv_64:
         return conv2d_flops(l);
     case GM_KERNEL_window_tiles:
+        return window_flops(l, 16);
     case GM_KERNEL_tensor_window_tiles:
+        return window_flops(l, 32);
+    case GM_KERNEL_window_depthwise:
+    case GM_KERNEL_conv:
+    case GM_KERNEL_conv_grad_x:
+    case GM_KERNEL_conv_grad_w:
     case GM_KERNEL_tensor_experts:
         return gm_node_flops(l->program, l->node);
     case GM_KERNEL_attention_tile_max:
@@ -351,14 +415,16 @@ static uint64_t flops_of(const struct launch *l)
     }
 }
 
-static void launch_add(struct traffic *traffic, const struct launch *l, bool joins,
+static void launch_add(struct traffic *traffic, const struct launch *l, uint64_t launches,
                        const struct traffic_options *options)
 {
-    const uint64_t bytes = l->node->op == GM_OP_ATTENTION_CACHED ? cached_attention_bytes(l)
-                           : conv_bytes(l) > 0                   ? conv_bytes(l)
-                                                                 : launch_traffic_bytes(l);
-    const struct traffic_launch one = {l->step, bytes, hashed_bytes_of(l), flops_of(l), joins};
-    traffic->launches += !joins;
+    const enum gm_op op = l->node->op;
+    const bool convolves = gm_op_convolves(op) && !l->step->root && !l->node->int8;
+    const uint64_t bytes = op == GM_OP_ATTENTION_CACHED ? cached_attention_bytes(l)
+                           : convolves                  ? window_bytes(l)
+                                                        : launch_traffic_bytes(l);
+    const struct traffic_launch one = {l->step, bytes, hashed_bytes_of(l), flops_of(l), launches};
+    traffic->launches += launches;
     traffic->bytes += one.bytes;
     if (options->each != NULL)
         options->each(&one);
@@ -378,10 +444,13 @@ struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tu
                                   (fused.offsets != NULL ? fused.arena_bytes : plan->arena_bytes)};
     for (uint32_t i = 0; i < steps.count; i++) {
         const struct gm_step *step = &steps.steps[fused.turns != NULL ? fused.turns[i].step : i];
+        const bool joins = fused.turns != NULL && fused.turns[i].joins;
+        const uint64_t rows_max =
+            gm_u64_min(gm_step_rows_max(&steps, step, tuning), GM_CUDA_GRID_ROWS_MAX);
         launch_add(&traffic,
                    &(struct launch){plan->program, &plan->program->nodes[step->node], step,
                                     &steps.args[step->arg_first]},
-                   fused.turns != NULL && fused.turns[i].joins, options);
+                   joins ? 0 : gm_u64_divide_up(step->rows, rows_max), options);
     }
     /* Further batches scan the f32 outputs for NaN. */
     for (uint32_t j = 0, members = 0; j < plan->task->output_count; j++) {

@@ -15,8 +15,9 @@ struct traffic {
 struct traffic_launch {
     const struct gm_step *step;
     uint64_t bytes, hashed_bytes;
-    uint64_t flops; /* the FLOPs of matmuls and attention, including any that a kernel recomputes */
-    bool joins;     /* It is part of the launch before, as a member of a batch. */
+    uint64_t flops; /* the FLOPs of all products, including any that a kernel recomputes */
+    /* A tall grid takes several launches, and a batch's later members take none. */
+    uint64_t launches;
 };
 
 struct traffic_options {
