@@ -48,6 +48,7 @@ static const struct pass PASSES[] = {
     {.name = "", .profile = GM_PROFILE_FAST},
     {", --level plain", GM_PROFILE_EXACT, GOLDEN | ROOTS | DECODING, 0, "plain", 0},
     {", --level plain", GM_PROFILE_INT8, GOLDEN, 0, "plain", 0},
+    {", --level plain", GM_PROFILE_INT8_2, GOLDEN, 0, "plain", 0},
     {", --level plain", GM_PROFILE_TENSOR24, GOLDEN | DECODING, 0, "plain", 0},
     {", --level plain", GM_PROFILE_TENSOR25, GOLDEN | DECODING, 0, "plain", 0},
 };

@@ -49,6 +49,7 @@ static const struct pass {
     {GM_PROFILE_EXACT, OPERATIONS, .only = "matmul", .products_only = true, .one_unit = true},
     {GM_PROFILE_EXACT, GOLDEN | ROOTS | DECODING, .level = "plain"},
     {GM_PROFILE_INT8, GOLDEN, .level = "plain"},
+    {GM_PROFILE_INT8_2, GOLDEN, .level = "plain"},
     {GM_PROFILE_FAST, OPERATIONS, .skip = 2, .products_only = true},
     {GM_PROFILE_INT8, FUSIONS, .one_unit = true, .every_case = true},
     {NATIVE, FUSIONS, .one_unit = true, .every_case = true},
