@@ -19,9 +19,9 @@ const char *const gm_golden_lines[] = {
 const uint32_t gm_golden_line_count = @count@;
 ]])
 
-gm_embed(graph resnet.json)
+gm_embed(graph resnet/resnet.json)
 file(CONFIGURE OUTPUT resnet_graph.c @ONLY CONTENT [[
-#include "conformance/resnet.h"
+#include "conformance/resnet/resnet.h"
 
 const char gm_resnet_graph[] = {@graph@0};
 ]])
@@ -30,7 +30,7 @@ gm_library(NAME gm_conformance FOLDER conformance
   SOURCES case.c case_ops.c case_ops_axes.c case_ops_channels_last.c
     case_ops_delta.c case_ops_int4.c case_ops_layers.c case_ops_products.c case_ops_softmax.c
     conformance.c doubles.c draw.c edges.c golden.c host_run.c kernel_verdicts.c part_decoding.c part_fusions.c part_golden.c part_operations.c
-    part_programs.c part_roots.c part_training.c resnet.c suite.c trace_run.c training.c training_setups.c
+    part_programs.c part_roots.c part_training.c resnet/resnet.c suite.c trace_run.c training.c training_setups.c
     reference/reference_axes.c reference/reference_channels_last.c
     reference/reference_delta.c reference/reference_experts.c reference/reference_int4.c
     reference/reference_layers.c reference/reference_sample.c reference/reference_simple.c

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "conformance/case.h"
-#include "conformance/resnet.h"
+#include "conformance/resnet/resnet.h"
 #include "conformance/suite.h"
 #include "conformance/training.h"
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "backend/selftest/selftest.h"
-#include "conformance/resnet.h"
+#include "conformance/resnet/resnet.h"
 #include "conformance/suite.h"
 
 static void selftest_program_check(struct gm_suite *suite, uint32_t subject, uint32_t index)

@@ -39,7 +39,7 @@ struct gm_trace_case;
 enum gm_status gm_suite_trace_check(struct gm_suite *suite, const char *name, const char *text,
                                     const struct gm_trace_case *c,
                                     struct gm_error *err) GM_MUST_USE;
-/* The cases of resnet.h, which end the part "fusions". */
+/* The cases of resnet/resnet.h, which end the part "fusions". */
 enum { GM_SUITE_RESNET_CASES = 2 };
 enum gm_status gm_suite_resnet(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;
 

@@ -2,7 +2,7 @@
 
     PYTHONPATH=python build-torch/bin/python tests/cuda/resnet.py
 
-It writes the self-test's src/conformance/resnet.json, and bench/gpu/resnet50.json, which is timm's
+It writes the self-test's src/conformance/resnet/resnet.json, and bench/gpu/resnet50.json, which is timm's
 ResNet-50 with frozen batch norm, for ten classes and images of 224 pixels.
 """
 
@@ -64,5 +64,5 @@ def graph_write(model: nn.Module, side: int, learning: int, path: str) -> None:
 
 
 torch.manual_seed(0)
-graph_write(small(), 20, 1, "src/conformance/resnet.json")
+graph_write(small(), 20, 1, "src/conformance/resnet/resnet.json")
 graph_write(timm.create_model("resnet50", num_classes=CLASSES), 224, 0, "bench/gpu/resnet50.json")

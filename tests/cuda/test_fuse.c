@@ -8,7 +8,7 @@
 #include "backends/cuda/device.h"
 #include "base/mem.h"
 #include "conformance/draw.h"
-#include "conformance/resnet.h"
+#include "conformance/resnet/resnet.h"
 #include "gm_test.h"
 #include "gm_trials.h"
 #include "kernels/num/broadcast.h"

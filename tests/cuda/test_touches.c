@@ -5,7 +5,7 @@
 #include "../backend/shapes.h"
 #include "../backend/subject.h"
 #include "backends/cuda/device.h"
-#include "conformance/resnet.h"
+#include "conformance/resnet/resnet.h"
 #include "gm_test.h"
 #include "kit.h"
 #include "small_models.h"

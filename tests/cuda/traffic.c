@@ -123,6 +123,22 @@ static uint64_t int8_quantize_bytes(const struct launch *l)
            4 * gm_lower_int8_operand_words(lines, terms);
 }
 
+/* Returns the traffic of a kernel that prepares an operand of a convolution. Each slice is taken to
+   read all of its input. */
+static uint64_t int8_window_bytes(const struct launch *l)
+{
+    enum { LINES = 17, TERMS };
+    const struct gm_step *step = l->step;
+    const uint64_t channels = gm_tensor_cols(&l->program->values[l->node->inputs[0]]);
+    if (step->kernel == GM_KERNEL_int8_window_table)
+        return int8_table_bytes(step->count * step->rows,
+                                gm_u64_divide_up(channels, GM_INT8_BLOCK) * GM_INT8_BLOCK);
+    return argument_bytes(l, 0) +
+           4 * (step->kernel == GM_KERNEL_int8_window_weights
+                    ? gm_lower_int8_operand_words(step->count, step->rows * GM_INT8_BLOCK)
+                    : gm_lower_int8_operand_words(l->args[LINES].number, l->args[TERMS].number));
+}
+
 /* ---- matmuls in f32 ---- */
 
 /* Returns the tile size of an f32 matmul kernel, or 0 for any other kernel. */
@@ -236,6 +252,34 @@ static uint64_t chain_input_bytes(const struct launch *l, uint32_t rows)
     return l->args->kind == GM_STEP_VALUE ? 4 * l->args[rows].number * l->args[rows + 1].number : 0;
 }
 
+static uint64_t attention_or_other_bytes(const struct launch *l)
+{
+    switch (l->step->kernel) {
+    case GM_KERNEL_tensor_attention:
+    case GM_KERNEL_tensor_attention_128:
+    case GM_KERNEL_tensor_attention_256:
+    case GM_KERNEL_tensor_attention_512:
+        return attention_bytes(l, 2, 4, 8) + argument_bytes(l, 5) + argument_bytes(l, 6);
+    case GM_KERNEL_tensor_attention_grad_q:
+    case GM_KERNEL_tensor_attention_grad_q_128:
+    case GM_KERNEL_tensor_attention_grad_q_256:
+    case GM_KERNEL_tensor_attention_grad_q_512:
+        return attention_bytes(l, 8, 4, 12);
+    case GM_KERNEL_tensor_attention_grad_kv:
+    case GM_KERNEL_tensor_attention_grad_kv_128:
+    case GM_KERNEL_tensor_attention_grad_kv_256:
+    case GM_KERNEL_tensor_attention_grad_kv_512:
+        return attention_bytes(l, 12, 4, 12);
+    case GM_KERNEL_attention_tile_heads:
+        return attention_bytes(l, 4, 4, 0);
+    case GM_KERNEL_attention_tile_grad_kv_64:
+    case GM_KERNEL_attention_tile_grad_kv_128:
+        return attention_bytes(l, 16, 8, 12);
+    default:
+        return f32_tile_side(l->step->kernel) != 0 ? f32_matmul_bytes(l) : tensors_bytes(l, 0);
+    }
+}
+
 static uint64_t launch_traffic_bytes(const struct launch *l)
 {
     const struct gm_step_arg *a = l->args;
@@ -271,15 +315,9 @@ static uint64_t launch_traffic_bytes(const struct launch *l)
     case GM_KERNEL_int8_codes_tile:
         return int8_quantize_bytes(l);
     case GM_KERNEL_int8_window_table:
-        return int8_table_bytes(
-            items, gm_u64_divide_up(gm_tensor_cols(&l->program->values[l->node->inputs[0]]),
-                                    GM_INT8_BLOCK) *
-                       GM_INT8_BLOCK);
-    case GM_KERNEL_int8_window_weights: /* Each slice is taken to read all weights. */
-        return argument_bytes(l, 0) +
-               4 * gm_lower_int8_operand_words(l->step->count, l->step->rows * GM_INT8_BLOCK);
+    case GM_KERNEL_int8_window_weights:
     case GM_KERNEL_int8_window_codes_tile:
-        return argument_bytes(l, 0) + 4 * gm_lower_int8_operand_words(a[17].number, a[18].number);
+        return int8_window_bytes(l);
     case GM_KERNEL_tensor_thin:
         return argument_bytes(l, 0) + argument_bytes(l, 1) + argument_bytes(l, Y) +
                epilogue_bytes(l, a[M].number, a[N].number);
@@ -296,28 +334,8 @@ static uint64_t launch_traffic_bytes(const struct launch *l)
     case GM_KERNEL_embedding:
     case GM_KERNEL_embedding_halves:
         return 8 * items;
-    case GM_KERNEL_tensor_attention:
-    case GM_KERNEL_tensor_attention_128:
-    case GM_KERNEL_tensor_attention_256:
-    case GM_KERNEL_tensor_attention_512:
-        return attention_bytes(l, 2, 4, 8) + argument_bytes(l, 5) + argument_bytes(l, 6);
-    case GM_KERNEL_tensor_attention_grad_q:
-    case GM_KERNEL_tensor_attention_grad_q_128:
-    case GM_KERNEL_tensor_attention_grad_q_256:
-    case GM_KERNEL_tensor_attention_grad_q_512:
-        return attention_bytes(l, 8, 4, 12);
-    case GM_KERNEL_tensor_attention_grad_kv:
-    case GM_KERNEL_tensor_attention_grad_kv_128:
-    case GM_KERNEL_tensor_attention_grad_kv_256:
-    case GM_KERNEL_tensor_attention_grad_kv_512:
-        return attention_bytes(l, 12, 4, 12);
-    case GM_KERNEL_attention_tile_heads:
-        return attention_bytes(l, 4, 4, 0);
-    case GM_KERNEL_attention_tile_grad_kv_64:
-    case GM_KERNEL_attention_tile_grad_kv_128:
-        return attention_bytes(l, 16, 8, 12);
     default:
-        return f32_tile_side(l->step->kernel) != 0 ? f32_matmul_bytes(l) : tensors_bytes(l, 0);
+        return attention_or_other_bytes(l);
     }
 }
 

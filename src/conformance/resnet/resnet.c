@@ -1,5 +1,5 @@
 /* Compares the gradients of an exported ResNet, and their trace, with the reference's. */
-#include "conformance/resnet.h"
+#include "conformance/resnet/resnet.h"
 
 #include <string.h>
 

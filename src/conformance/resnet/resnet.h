@@ -1,8 +1,8 @@
 /* A small ResNet as gradmill.export has written it. It has a stem with pooling, a bottleneck block
    with a strided shortcut, and a block with a depthwise convolution. One batch norm learns its
    statistics, and the others are frozen. tests/cuda/resnet.py makes the graph. */
-#ifndef GM_CONFORMANCE_RESNET_H
-#define GM_CONFORMANCE_RESNET_H
+#ifndef GM_CONFORMANCE_RESNET_RESNET_H
+#define GM_CONFORMANCE_RESNET_RESNET_H
 
 #include "core/program.h"
 
