@@ -1,5 +1,7 @@
 #include "backend/fusion.h"
 
+#include <math.h>
+
 #include "base/mem.h"
 
 static uint64_t size_bytes(const struct gm_plan *plan, gm_value value)
@@ -71,10 +73,13 @@ const struct gm_tensor_desc *gm_fusion_shape(const struct gm_node *node,
     return &values[node->op == GM_OP_SUM_ROWS ? node->inputs[0] : node->output_first];
 }
 
-static bool is_elementwise(enum gm_op op)
+/* A chain stores every NaN with the same bits, which a fill does not. */
+static bool is_elementwise(const struct gm_node *node)
 {
+    const enum gm_op op = node->op;
     return gm_fusion_broadcasts(op) || (op >= GM_OP_ADD && op <= GM_OP_SCALE) ||
-           (op >= GM_OP_RELU && op <= GM_OP_SILU_GRAD);
+           (op >= GM_OP_RELU && op <= GM_OP_SILU_GRAD) ||
+           (op == GM_OP_FILL && !isnan(gm_attr_to_f32(node->attrs[0])));
 }
 
 /* Whether `node` can be fused after `earlier` without overwriting data that is still needed: other
@@ -92,12 +97,21 @@ static bool keeps_earlier_intact(const struct gm_plan *plan, const struct gm_nod
     return is_stored_last || are_disjoint_or_coincident(plan, written, earlier->output_first);
 }
 
+static uint32_t read_count(const struct gm_node *first, const struct gm_node *end, gm_value value)
+{
+    uint32_t count = 0;
+    for (const struct gm_node *reader = first; reader < end; reader++)
+        for (uint32_t i = 0; i < reader->input_count; i++)
+            count += reader->inputs[i] == value;
+    return count;
+}
+
 /* Whether `node` may be appended to the fused group of nodes [first, node). */
 static bool can_join_group(const struct gm_plan *plan, const struct gm_node *first,
                            const struct gm_node *node)
 {
     const bool sums = node->op == GM_OP_SUM_ROWS;
-    if (!sums && !(is_elementwise(node->op) && gm_plan_is_in_arena(plan, node->output_first)))
+    if (!sums && !(is_elementwise(node) && gm_plan_is_in_arena(plan, node->output_first)))
         return false;
     const struct gm_tensor_desc *own = gm_fusion_shape(node, plan->program->values);
     const struct gm_tensor_desc *all = gm_fusion_shape(first, plan->program->values);
@@ -109,7 +123,7 @@ static bool can_join_group(const struct gm_plan *plan, const struct gm_node *fir
     for (const struct gm_node *member = first; member < node; member++) {
         const bool is_sum = member->op == GM_OP_SUM_ROWS;
         sum_count += is_sum;
-        if ((is_sum && node->inputs[node->input_count - 1] == member->output_first) ||
+        if ((is_sum && read_count(node, node + 1, member->output_first) > 0) ||
             !keeps_earlier_intact(plan, node, member))
             return false;
     }
@@ -119,10 +133,7 @@ static bool can_join_group(const struct gm_plan *plan, const struct gm_node *fir
 static bool is_read_only_within(const struct gm_plan *plan, const uint32_t *reads,
                                 const struct gm_node *node, const struct gm_node *end)
 {
-    uint32_t count = 0;
-    for (const struct gm_node *reader = node + 1; reader < end; reader++)
-        for (uint32_t i = 0; i < reader->input_count; i++)
-            count += reader->inputs[i] == node->output_first;
+    const uint32_t count = read_count(node + 1, end, node->output_first);
     return count > 0 && count == reads[node->output_first] && !gm_fusion_is_observed(plan, node, 0);
 }
 

@@ -180,7 +180,12 @@ static gm_value random_node_add(struct chain *c)
         GM_OP_ADD,       GM_OP_SUB,  GM_OP_MUL,       GM_OP_MUL,           GM_OP_SCALE,
         GM_OP_RELU,      GM_OP_SILU, GM_OP_SILU_GRAD, GM_OP_GELU,          GM_OP_GELU_GRAD,
         GM_OP_RELU_GRAD, GM_OP_DIV,  GM_OP_GELU_TANH, GM_OP_GELU_TANH_GRAD};
-    const gm_value a = recent_value_pick(c), b = recent_value_pick(c);
+    const gm_value a = recent_value_pick(c);
+    const struct gm_tensor_desc shape = *gm_builder_desc(c->builder, a);
+    const gm_value b = random_below(c, 8) > 0
+                           ? recent_value_pick(c)
+                           : gm_builder_node(c->builder, GM_OP_FILL, 0, NULL,
+                                             (uint64_t[]){gm_attr_from_f32(0.5F)}, 2, shape.dims);
     const uint32_t kind = random_below(c, 22);
     if (random_below(c, 4) == 0)
         c->sums[c->sum_count++] = node_add(c, GM_OP_SUM_ROWS, 1, &b);

@@ -2,14 +2,12 @@
    compiled for. In each lane, `gm_codes_dot(sums, a, b)` adds up the products of the GM_DOT_CODES
    quantized values (codes) in one word of a and one of b.
 
-   A vector has GM_DOT_LANES words. The sums kept in registers are GM_DOT_ROWS by GM_DOT_VECTORS
+   A vector has GM_LANE_COUNT words. The sums kept in registers are GM_DOT_ROWS by GM_DOT_VECTORS
    vectors. GM_DOT_OFFSET is added to a's values if the instruction takes them as unsigned. */
 #ifndef GM_CPU_INT8_DOT_H
 #define GM_CPU_INT8_DOT_H
 
-#include <stdint.h>
-
-#include "kernels/num/bits.h"
+#include "backends/cpu/lanes.h"
 
 #if defined(__AVX512VNNI__) || defined(__AVXVNNI__)
 enum { GM_DOT_CODES = 4, GM_DOT_OFFSET = 128 };
@@ -23,28 +21,20 @@ enum { GM_DOT_CODES = 1, GM_DOT_OFFSET = 0 };
 #endif
 
 #if defined(__AVX512F__)
-enum { GM_DOT_LANES = 16, GM_DOT_ROWS = 8, GM_DOT_VECTORS = 2 };
+enum { GM_DOT_ROWS = 8, GM_DOT_VECTORS = 2 };
 #elif defined(__AVX2__)
-enum { GM_DOT_LANES = 8, GM_DOT_ROWS = 6, GM_DOT_VECTORS = 2 };
+enum { GM_DOT_ROWS = 6, GM_DOT_VECTORS = 2 };
 #elif defined(__aarch64__)
-enum { GM_DOT_LANES = 4, GM_DOT_ROWS = 4, GM_DOT_VECTORS = 4 };
+enum { GM_DOT_ROWS = 4, GM_DOT_VECTORS = 4 };
 #else
-enum { GM_DOT_LANES = 4, GM_DOT_ROWS = 4, GM_DOT_VECTORS = 2 };
+enum { GM_DOT_ROWS = 4, GM_DOT_VECTORS = 2 };
 #endif
 
-typedef int32_t gm_codes_words __attribute__((vector_size(4 * GM_DOT_LANES)));
-typedef uint32_t gm_codes_sums __attribute__((vector_size(4 * GM_DOT_LANES)));
-typedef float gm_codes_floats __attribute__((vector_size(4 * GM_DOT_LANES)));
-
-#if defined(__x86_64__)
-#include <immintrin.h>
-#elif defined(__aarch64__)
-#include <arm_neon.h>
-#endif
+typedef uint32_t gm_codes_sums __attribute__((vector_size(4 * GM_LANE_COUNT)));
 
 static inline __attribute__((always_inline)) gm_codes_sums gm_codes_dot(gm_codes_sums sums,
-                                                                        gm_codes_words a,
-                                                                        gm_codes_words b)
+                                                                        gm_lane_words a,
+                                                                        gm_lane_words b)
 {
 #if defined(__AVX512VNNI__)
     return (gm_codes_sums)_mm512_dpbusd_epi32((__m512i)sums, (__m512i)a, (__m512i)b);
@@ -61,25 +51,7 @@ static inline __attribute__((always_inline)) gm_codes_sums gm_codes_dot(gm_codes
 #elif defined(__aarch64__)
     return (gm_codes_sums)vfmaq_f32((float32x4_t)sums, (float32x4_t)a, (float32x4_t)b);
 #else
-    return (gm_codes_sums)((gm_codes_floats)sums + (gm_codes_floats)a * (gm_codes_floats)b);
-#endif
-}
-
-/* Returns a * b + c, with one rounding. */
-static inline __attribute__((always_inline)) gm_codes_floats gm_codes_fma(gm_codes_floats a,
-                                                                          gm_codes_floats b,
-                                                                          gm_codes_floats c)
-{
-#if defined(__AVX512F__) && defined(__FMA__)
-    return _mm512_fmadd_ps(a, b, c);
-#elif defined(__AVX2__) && defined(__FMA__)
-    return _mm256_fmadd_ps(a, b, c);
-#elif defined(__aarch64__)
-    return vfmaq_f32(c, a, b);
-#else
-    for (int i = 0; i < GM_DOT_LANES; i++)
-        c[i] = GM_FMA(a[i], b[i], c[i]);
-    return c;
+    return (gm_codes_sums)((gm_lane_floats)sums + (gm_lane_floats)a * (gm_lane_floats)b);
 #endif
 }
 

@@ -8,7 +8,7 @@
 #include "backends/cpu/int8_dot.h"
 
 enum { LINES = GM_INT8_LINES, WORDS = GM_INT8_BLOCK / GM_DOT_CODES };
-enum { COLUMNS = GM_DOT_LANES * GM_DOT_VECTORS };
+enum { COLUMNS = GM_LANE_COUNT * GM_DOT_VECTORS };
 enum { PANEL_BYTES = sizeof(struct gm_int8_panel) + sizeof(uint32_t) * WORDS * LINES };
 static const uint32_t OFFSETS = GM_DOT_OFFSET * 0x01010101U; /* for each byte of a word */
 
@@ -59,11 +59,11 @@ static GM_INLINE void quantized_word_put(float (*x)[LINES], const float factors[
    cancels that offset. */
 static GM_INLINE void starts_set(struct gm_int8_panel *b, size_t words)
 {
-    const gm_codes_words offsets = (gm_codes_words){0} + (int32_t)OFFSETS;
-    for (size_t col = 0; col < LINES; col += GM_DOT_LANES) {
+    const gm_lane_words offsets = (gm_lane_words){0} + (int32_t)OFFSETS;
+    for (size_t col = 0; col < LINES; col += GM_LANE_COUNT) {
         gm_codes_sums sums = {0};
         for (size_t word = 0; GM_DOT_OFFSET != 0 && word < words; word++) {
-            gm_codes_words codes;
+            gm_lane_words codes;
             memcpy(&codes, b->words[word] + col, sizeof codes);
             sums = gm_codes_dot(sums, offsets, codes);
         }
@@ -128,17 +128,17 @@ static GM_INLINE void tile_sums_compute(struct left a, size_t row, const size_t 
     GM_UNROLL
     for (size_t e = 0; e < rows * GM_DOT_VECTORS; e++)
         memcpy(&sums[e / GM_DOT_VECTORS][e % GM_DOT_VECTORS],
-               b->starts + col + e % GM_DOT_VECTORS * GM_DOT_LANES, sizeof **sums);
+               b->starts + col + e % GM_DOT_VECTORS * GM_LANE_COUNT, sizeof **sums);
     for (size_t word = 0; word < words; word++) {
-        gm_codes_words right[GM_DOT_VECTORS];
+        gm_lane_words right[GM_DOT_VECTORS];
         __builtin_prefetch((const void *)(ahead + word * (PANEL_BYTES / 2 / WORDS)));
         GM_UNROLL
         for (size_t v = 0; v < GM_DOT_VECTORS; v++)
-            memcpy(&right[v], b->words[word] + col + v * GM_DOT_LANES, sizeof *right);
+            memcpy(&right[v], b->words[word] + col + v * GM_LANE_COUNT, sizeof *right);
         GM_UNROLL
         for (size_t i = 0; i < rows; i++) {
-            const gm_codes_words left =
-                (gm_codes_words){0} +
+            const gm_lane_words left =
+                (gm_lane_words){0} +
                 (int32_t)left_word(a, row + i, sizeof *b + word * sizeof *b->words);
             GM_UNROLL
             for (size_t v = 0; v < GM_DOT_VECTORS; v++)
@@ -158,17 +158,17 @@ static GM_INLINE void tile_multiply(struct left a, size_t row, const size_t rows
     tile_sums_compute(a, row, rows, b, col, WORDS >> half, sums);
     GM_UNROLL
     for (size_t e = 0; e < rows * GM_DOT_VECTORS; e++) {
-        const size_t i = row + e / GM_DOT_VECTORS, j = col + e % GM_DOT_VECTORS * GM_DOT_LANES;
+        const size_t i = row + e / GM_DOT_VECTORS, j = col + e % GM_DOT_VECTORS * GM_LANE_COUNT;
         const gm_codes_sums sum = sums[e / GM_DOT_VECTORS][e % GM_DOT_VECTORS];
-        gm_codes_floats exact = GM_DOT_CODES == 1
-                                    ? (gm_codes_floats)sum
-                                    : __builtin_convertvector((gm_codes_words)sum, gm_codes_floats);
-        gm_codes_floats b_scales, chain;
+        gm_lane_floats exact = GM_DOT_CODES == 1
+                                   ? (gm_lane_floats)sum
+                                   : __builtin_convertvector((gm_lane_words)sum, gm_lane_floats);
+        gm_lane_floats b_scales, chain;
         if (half)
             exact += exact;
         memcpy(&b_scales, b->scales + j, sizeof b_scales);
         memcpy(&chain, from + i * from_stride + j, sizeof chain);
-        chain = gm_codes_fma(exact, gm_bits_f32(left_word(a, i, 0)) * b_scales, chain);
+        chain = gm_lanes_fma(exact, gm_bits_f32(left_word(a, i, 0)) * b_scales, chain);
         memcpy(chains[i] + j, &chain, sizeof chain);
     }
 }

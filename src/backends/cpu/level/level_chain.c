@@ -227,6 +227,12 @@ static size_t segment_count(const struct gm_tensor_desc *x)
     return gm_size_divide_up(gm_tensor_rows(x), GM_DOT_SEGMENT);
 }
 
+/* A fill has none, and its result stands in. */
+static gm_value last_operand(const struct gm_node *node)
+{
+    return node->input_count > 0 ? node->inputs[node->input_count - 1] : node->output_first;
+}
+
 /* `memory` is where the plan has put the value. */
 static struct place place_of(struct chain *chain, const struct gm_cpu_call *call, gm_value value,
                              void *memory)
@@ -255,8 +261,8 @@ static void broadcast_set(struct stage *stage, const struct gm_node *node,
     if (node->op == GM_OP_ADD_ROW) {
         stage->op = GM_OP_ADD;
         stage->v = (struct broadcast){.v = v, .rows = 1};
-    } else if (node->op == GM_OP_SCALE) {
-        stage->op = GM_OP_MUL;
+    } else if (node->op == GM_OP_SCALE || node->op == GM_OP_FILL) {
+        stage->op = node->op == GM_OP_SCALE ? GM_OP_MUL : GM_OP_REPEAT;
         stage->factor = gm_attr_to_f32(attrs[0]);
         stage->v = (struct broadcast){.v = &stage->factor, .rows = 1, .narrow = true};
     } else {
@@ -275,16 +281,16 @@ static void stage_add(struct chain *chain, const struct gm_cpu_call *call,
                       const struct gm_node *node, void *a, void *b, void *y)
 {
     struct stage *stage = &chain->stages[chain->stage_count++];
-    const gm_value last = node->inputs[node->input_count - 1];
+    const gm_value last = last_operand(node);
     const bool is_smaller =
         gm_fusion_broadcasts(node->op) &&
         gm_tensor_count(&call->values[last]) != gm_tensor_count(&call->values[node->output_first]);
     stage->op = node->op;
-    if (node->op == GM_OP_SCALE || gm_fusion_broadcasts(node->op))
+    if (node->op == GM_OP_SCALE || node->op == GM_OP_FILL || gm_fusion_broadcasts(node->op))
         broadcast_set(stage, node, call->values, is_smaller ? b : NULL);
     if (stage->v.v == NULL)
         stage->b = place_of(chain, call, last, b);
-    if (node->op != GM_OP_REPEAT)
+    if (stage->op != GM_OP_REPEAT)
         stage->a = place_of(chain, call, node->inputs[0], a);
     stage->y = node->op == GM_OP_SUM_ROWS ? (struct place){y, 0}
                                           : place_of(chain, call, node->output_first, y);
@@ -345,9 +351,9 @@ void GM_LEVEL(gm_cpu_chain_run)(const struct gm_cpu_call *call)
         stage_add(&chain, call, call->node, call->in[0], call->in[call->node->input_count - 1],
                   call->out[0]);
     for (const struct gm_node *node = call->group; chain.stage_count < call->group_count; node++)
-        stage_add(&chain, call, node, call->pointers[node->inputs[0]],
-                  call->pointers[node->inputs[node->input_count - 1]],
-                  call->pointers[node->output_first]);
+        stage_add(&chain, call, node,
+                  call->pointers[node->input_count > 0 ? node->inputs[0] : node->output_first],
+                  call->pointers[last_operand(node)], call->pointers[node->output_first]);
     items_choose(&chain, shape, gm_pool_thread_count(call->pool));
     chains_begin(&chain, (float *)(void *)call->scratch, segment_count(shape) * chain.cols);
     gm_pool_run(call->pool,

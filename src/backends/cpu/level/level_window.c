@@ -1,219 +1,50 @@
 /* Operations that slide a window over each channel of an image alone: max pooling, depthwise
-   convolution, and their gradients. A tile of some channels and four pixels, or four taps of the
-   weights' gradient, keeps its chains in registers. */
+   convolution, and their gradients. The pixels that some windows read are looked up once, and then
+   serve all channels. These go by in pieces of two vectors, whose chains stay in registers. */
 #include <math.h>
 #include <string.h>
 
+#include "backends/cpu/lanes.h"
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/phase.h"
 #include "core/ops/node_window.h"
-#include "kernels/num/bits.h"
 #include "kernels/num/dot.h"
 
-#if defined(__AVX512F__)
-enum { WIDTH = 32 };
-#else
-enum { WIDTH = 16 };
-#endif
-enum { TILE = 4, ITEM_TERMS = 1 << 17 };
+enum {
+    VECTORS = 2,
+    WIDTH = VECTORS * GM_LANE_COUNT,
+    TILE = 4, /* pixels, or taps of the weights' gradient, whose chains run side by side */
+    POSITIONS = 32,
+    ITEM_TERMS = 1 << 18,
+    ITEMS_PER_THREAD = 2,
+};
+
+static const float ZEROS[WIDTH];
+
+/* The vectors of a piece. Those beyond its width are not used. */
+struct piece {
+    gm_lane_floats v[VECTORS];
+};
 
 struct tap {
     struct gm_phase_tap at;
     uint32_t number;
+    const float *pixels[TILE];
 };
 
 struct job {
     const struct gm_cpu_call *call;
-    struct gm_phase phase;
-    size_t channels, item_rows;
-    /* The scratch memory has the taps that meet the phase, and then the weights as (taps, channels)
-       or the chains of their gradient as (segments, taps, channels). */
-    struct tap *taps;
-    size_t tap_count;
-    float *weights;
-    float outside[WIDTH]; /* what a tap reads beyond the image */
+    struct gm_window s;
+    bool back;
+    size_t taps, width, pieces;
+    size_t item_size; /* lines of a phase, or for the weights' gradient, pieces */
+    /* These lie in the scratch memory, at the offsets below. */
+    struct piece
+        *weights;      /* (pieces, taps), or the gradient's chains as (segments, pieces, taps) */
+    float *outside;    /* the pixel that a tap reads beyond the image */
+    struct tap *lists; /* (threads, taps) */
+    size_t outside_at, lists_at, end_at;
 };
-
-/* Four rows of the phase, of which the last may repeat, and `width` channels from `first` on. */
-struct tile {
-    struct gm_window_place at[TILE];
-    size_t first;
-};
-
-static GM_INLINE const void *source_of(const struct job *job, uint32_t input,
-                                       struct gm_window_place at, struct tap tap, size_t first)
-{
-    const int64_t pixel = gm_phase_source(&job->phase, at, tap.at);
-    return pixel < 0 ? job->outside
-                     : (const float *)job->call->in[input] + (size_t)pixel * job->channels + first;
-}
-
-static GM_INLINE void *target_of(const struct job *job, uint32_t output, const struct tile *tile,
-                                 size_t i)
-{
-    return (float *)job->call->out[output] +
-           gm_phase_target(&job->phase, tile->at[i]) * job->channels + tile->first;
-}
-
-/* ---- tiles of pixels ---- */
-
-static GM_INLINE void tile_convolve(const struct job *job, const struct tile *tile,
-                                    const size_t width)
-{
-    const bool has_bias = job->call->node->input_count == 3;
-    const float *bias = has_bias ? (const float *)job->call->in[2] + tile->first : job->outside;
-    float chains[TILE][WIDTH] = {{0}};
-    for (const struct tap *tap = job->taps; tap < job->taps + job->tap_count; tap++) {
-        const float *weights = job->weights + tap->number * job->channels + tile->first;
-        GM_UNROLL
-        for (size_t i = 0; i < TILE; i++) {
-            const float *x = source_of(job, 0, tile->at[i], *tap, tile->first);
-            GM_INDEPENDENT
-            for (size_t c = 0; c < width; c++)
-                chains[i][c] = GM_FMA(x[c], weights[c], chains[i][c]);
-        }
-    }
-    GM_UNROLL
-    for (size_t i = 0; i < TILE; i++) {
-        float *y = target_of(job, 0, tile, i);
-        GM_INDEPENDENT
-        for (size_t c = 0; c < width; c++)
-            y[c] = gm_f32_canonical((0.0f + chains[i][c]) + bias[c]);
-    }
-}
-
-/* Every window has a pixel, and the first one is its maximum until another is greater. */
-static GM_INLINE void pixel_pool(const struct job *job, const struct tile *tile, size_t i,
-                                 const size_t width)
-{
-    const struct tap *tap = job->taps;
-    float best[WIDTH];
-    uint32_t chosen[WIDTH];
-    while (gm_phase_source(&job->phase, tile->at[i], tap->at) < 0)
-        tap++;
-    for (size_t c = 0; c < width; c++) {
-        best[c] = -INFINITY;
-        chosen[c] = tap->number;
-    }
-    for (; tap < job->taps + job->tap_count; tap++) {
-        const float *x = source_of(job, 0, tile->at[i], *tap, tile->first);
-        GM_INDEPENDENT
-        for (size_t c = 0; c < width; c++) {
-            const gm_u32 takes = gm_f32_argmax_takes(best[c], x[c]);
-            best[c] = gm_f32_select(takes, x[c], best[c]);
-            chosen[c] = gm_u32_select(takes, tap->number, chosen[c]);
-        }
-    }
-    for (size_t c = 0; c < width; c++)
-        best[c] = gm_f32_canonical(gm_f32_max_end(best[c]));
-    memcpy(target_of(job, 0, tile, i), best, width * sizeof *best);
-    memcpy(target_of(job, 1, tile, i), chosen, width * sizeof *chosen);
-}
-
-static GM_INLINE void pixel_unpool(const struct job *job, const struct tile *tile, size_t i,
-                                   const size_t width)
-{
-    float chains[WIDTH] = {0};
-    for (const struct tap *tap = job->taps; tap < job->taps + job->tap_count; tap++) {
-        const float *dy = source_of(job, 1, tile->at[i], *tap, tile->first);
-        if (dy == job->outside)
-            continue;
-        const uint32_t *chosen = source_of(job, 0, tile->at[i], *tap, tile->first);
-        GM_INDEPENDENT
-        for (size_t c = 0; c < width; c++)
-            chains[c] += gm_f32_select(chosen[c] == tap->number, dy[c], 0.0f);
-    }
-    float *dx = target_of(job, 0, tile, i);
-    for (size_t c = 0; c < width; c++)
-        dx[c] = gm_f32_canonical(0.0f + chains[c]);
-}
-
-static GM_INLINE void tile_run(const struct job *job, const struct tile *tile, const size_t width)
-{
-    const enum gm_op op = job->call->node->op;
-    for (size_t i = 0; op == GM_OP_MAX_POOL && i < TILE; i++)
-        pixel_pool(job, tile, i, width);
-    for (size_t i = 0; op == GM_OP_MAX_POOL_GRAD && i < TILE; i++)
-        pixel_unpool(job, tile, i, width);
-    if (gm_op_convolves(op))
-        tile_convolve(job, tile, width);
-}
-
-/* Returns the width of a tile. All have the same, so the last one may overlap its neighbour. */
-static size_t width_of(const struct job *job)
-{
-    return job->channels >= WIDTH ? WIDTH : gm_size_min(job->channels, WIDTH / 2);
-}
-
-static void pixels_item_run(void *ctx, size_t item, size_t)
-{
-    const struct job *job = ctx;
-    const size_t end = gm_size_min(job->phase.rows, (item + 1) * job->item_rows);
-    const size_t width = width_of(job);
-    struct gm_window_place at = gm_phase_place(&job->phase, item * job->item_rows);
-    for (size_t row = item * job->item_rows; row < end; row += TILE) {
-        struct tile tile;
-        for (size_t i = 0; i < TILE; i++) {
-            tile.at[i] = at;
-            if (row + i + 1 < end)
-                gm_phase_advance(&job->phase, &at);
-        }
-        for (size_t first = 0; first < job->channels; first += width) {
-            tile.first = gm_size_min(first, job->channels - width);
-            if (width == WIDTH)
-                tile_run(job, &tile, WIDTH);
-            else if (width == WIDTH / 2)
-                tile_run(job, &tile, WIDTH / 2);
-            else
-                tile_run(job, &tile, width);
-        }
-    }
-}
-
-/* ---- the weights' gradient ---- */
-
-/* Adds up one segment for four taps from `tap` on, and stores the channels from `kept` on. */
-static GM_INLINE void taps_add(const struct job *job, size_t segment, size_t tap, size_t first,
-                               size_t kept, const size_t width)
-{
-    const size_t end = gm_size_min(job->phase.rows, (segment + 1) * GM_DOT_SEGMENT);
-    struct gm_window_place at = gm_phase_place(&job->phase, segment * GM_DOT_SEGMENT);
-    struct tap taps[TILE];
-    float chains[TILE][WIDTH] = {{0}};
-    for (size_t i = 0; i < TILE; i++)
-        taps[i] = job->taps[gm_size_min(tap + i, job->tap_count - 1)];
-    for (size_t row = segment * GM_DOT_SEGMENT; row < end; row++) {
-        const float *dy = (const float *)job->call->in[1] + row * job->channels + first;
-        GM_UNROLL
-        for (size_t i = 0; i < TILE; i++) {
-            const float *x = source_of(job, 0, at, taps[i], first);
-            GM_INDEPENDENT
-            for (size_t c = 0; c < width; c++)
-                chains[i][c] = GM_FMA(x[c], dy[c], chains[i][c]);
-        }
-        gm_phase_advance(&job->phase, &at);
-    }
-    float sums[TILE][WIDTH];
-    memcpy(sums, chains, sizeof sums);
-    for (size_t i = 0; i < TILE; i++)
-        memcpy(job->weights + (segment * job->tap_count + taps[i].number) * job->channels + kept,
-               sums[i] + (kept - first), (first + width - kept) * sizeof **sums);
-}
-
-static void segment_item_run(void *ctx, size_t item, size_t)
-{
-    const struct job *job = ctx;
-    const size_t width = width_of(job), tiles = gm_size_divide_up(job->channels, width);
-    const size_t kept = item % tiles * width, first = gm_size_min(kept, job->channels - width);
-    for (size_t tap = 0; tap < job->tap_count; tap += TILE) {
-        if (width == WIDTH)
-            taps_add(job, item / tiles, tap, first, kept, WIDTH);
-        else if (width == WIDTH / 2)
-            taps_add(job, item / tiles, tap, first, kept, WIDTH / 2);
-        else
-            taps_add(job, item / tiles, tap, first, kept, width);
-    }
-}
 
 static size_t segment_count(const struct gm_cpu_call *call)
 {
@@ -222,75 +53,342 @@ static size_t segment_count(const struct gm_cpu_call *call)
                : gm_op_convolves(call->node->op);
 }
 
-static void weights_gradient_run(struct job *job)
+static struct job job_of(const struct gm_cpu_call *call)
 {
-    const size_t segments = segment_count(job->call), taps = job->tap_count;
-    gm_pool_run(job->call->pool, segments * gm_size_divide_up(job->channels, width_of(job)),
-                segment_item_run, job);
-    for (size_t segment = 1; segment < segments; segment++) {
-        for (size_t at = 0; at < taps * job->channels; at++)
-            job->weights[at] += job->weights[segment * taps * job->channels + at];
+    const enum gm_op op = call->node->op;
+    struct job job = {
+        .call = call,
+        .s = gm_node_window(call->node, call->inputs[0], call->inputs[1], call->outputs),
+        .back = op == GM_OP_CONV_GRAD_X || op == GM_OP_MAX_POOL_GRAD};
+    job.taps = (size_t)job.s.kh * job.s.kw;
+    job.width = job.s.c >= WIDTH ? WIDTH : gm_size_min(job.s.c, GM_LANE_COUNT);
+    job.pieces = gm_size_divide_up(job.s.c, job.width);
+    job.outside_at = segment_count(call) * job.pieces * job.taps * sizeof(struct piece);
+    job.lists_at = job.outside_at + gm_size_round_up(job.s.c, WIDTH) * sizeof(float);
+    job.end_at = job.lists_at + gm_pool_thread_count(call->pool) * job.taps * sizeof(struct tap);
+    return job;
+}
+
+/* Returns a piece's first channel. All have one width, so the last may overlap its neighbour. */
+static size_t channel_of(const struct job *job, size_t piece)
+{
+    return gm_size_min(piece * job->width, job->s.c - job->width);
+}
+
+static const float *pixel_of(const struct job *job, const struct gm_phase *phase,
+                             struct gm_window_place at, struct gm_phase_tap tap)
+{
+    const int64_t pixel = gm_phase_source(phase, at, tap);
+    return pixel < 0 ? job->outside : (const float *)job->call->in[0] + (size_t)pixel * job->s.c;
+}
+
+/* ---- pieces ---- */
+
+#define EACH_VECTOR(k, width)                                                                      \
+    GM_UNROLL for (size_t k = 0; k < ((width) == WIDTH ? VECTORS : 1); k++)
+
+static GM_INLINE gm_lane_floats vector_load(const float *piece, size_t k, const size_t width)
+{
+    gm_lane_floats v = {0};
+    memcpy(&v, piece + k * GM_LANE_COUNT, gm_size_min(width, GM_LANE_COUNT) * sizeof *piece);
+    return v;
+}
+
+static GM_INLINE gm_lane_floats vector_select(gm_lane_words mask, gm_lane_floats yes,
+                                              gm_lane_floats no)
+{
+    return (gm_lane_floats)(((gm_lane_words)yes & mask) | ((gm_lane_words)no & ~mask));
+}
+
+/* Adds a term to the chains of a tile: each one's own pixel times the factor that they share. */
+static GM_INLINE void products_add(struct piece chains[TILE], const float *const pixels[TILE],
+                                   size_t first, const float *factor, const size_t width)
+{
+    GM_UNROLL
+    for (size_t i = 0; i < TILE; i++) {
+        EACH_VECTOR(k, width)
+        {
+            chains[i].v[k] = gm_lanes_fma(vector_load(pixels[i] + first, k, width),
+                                          vector_load(factor, k, width), chains[i].v[k]);
+        }
     }
+}
+
+static GM_INLINE void totals_store(float *y, struct piece chains, const float *bias,
+                                   const size_t width)
+{
+    float sums[WIDTH];
+    memcpy(sums, &chains, sizeof sums);
+    GM_INDEPENDENT
+    for (size_t c = 0; c < width; c++)
+        y[c] = gm_f32_canonical((0.0f + sums[c]) + bias[c]);
+}
+
+/* ---- tiles of pixels ---- */
+
+/* Four pixels of the result, of which the last may repeat, and the taps that meet their phase. */
+struct tile {
+    size_t targets[TILE]; /* their offsets in the result */
+    struct tap *taps, *end;
+};
+
+static GM_INLINE void tile_convolve(const struct job *job, const struct tile *tile, size_t piece,
+                                    const size_t width)
+{
+    const size_t first = channel_of(job, piece);
+    const bool has_bias = job->call->node->input_count == 3;
+    const float *bias = has_bias ? (const float *)job->call->in[2] + first : ZEROS;
+    const struct piece *weights = job->weights + piece * job->taps;
+    struct piece chains[TILE] = {0};
+    for (const struct tap *tap = tile->taps; tap < tile->end; tap++)
+        products_add(chains, tap->pixels, first, (const float *)&weights[tap->number], width);
+    GM_UNROLL
+    for (size_t i = 0; i < TILE; i++)
+        totals_store((float *)job->call->out[0] + tile->targets[i] + first, chains[i], bias, width);
+}
+
+/* Every window has a pixel, and the first one is its maximum until another is taken, by the rule of
+   gm_f32_argmax_takes. */
+static GM_INLINE void pixel_pool(const struct job *job, const struct tile *tile, size_t i,
+                                 size_t first, const size_t width)
+{
+    const struct tap *tap = tile->taps;
+    struct piece best = {0}, chosen = {0};
+    while (tap->pixels[i] == job->outside)
+        tap++;
+    EACH_VECTOR(k, width)
+    {
+        best.v[k] -= INFINITY;
+        chosen.v[k] = (gm_lane_floats)((gm_lane_words){0} + (int32_t)tap->number);
+    }
+    for (; tap < tile->end; tap++) {
+        const gm_lane_words number = (gm_lane_words){0} + (int32_t)tap->number;
+        EACH_VECTOR(k, width)
+        {
+            const gm_lane_floats x = vector_load(tap->pixels[i] + first, k, width);
+            const gm_lane_words takes = ~(x <= best.v[k]) & (best.v[k] >= -INFINITY);
+            best.v[k] = vector_select(takes, x, best.v[k]);
+            chosen.v[k] = vector_select(takes, (gm_lane_floats)number, chosen.v[k]);
+        }
+    }
+    totals_store((float *)job->call->out[0] + tile->targets[i] + first, best, ZEROS, width);
+    memcpy((uint32_t *)job->call->out[1] + tile->targets[i] + first, &chosen,
+           width * sizeof(uint32_t));
+}
+
+/* The pixels are those of the chosen taps, and dy has the same layout. */
+static GM_INLINE void pixel_unpool(const struct job *job, const struct tile *tile, size_t i,
+                                   size_t first, const size_t width)
+{
+    struct piece chains = {0};
+    for (const struct tap *tap = tile->taps; tap < tile->end; tap++) {
+        if (tap->pixels[i] == job->outside)
+            continue;
+        const float *chosen = tap->pixels[i] + first;
+        const float *dy =
+            (const float *)job->call->in[1] + (chosen - (const float *)job->call->in[0]);
+        EACH_VECTOR(k, width)
+        {
+            const gm_lane_words was = (gm_lane_words)vector_load(chosen, k, width);
+            chains.v[k] += vector_select(was == (int32_t)tap->number, vector_load(dy, k, width),
+                                         (gm_lane_floats){0});
+        }
+    }
+    totals_store((float *)job->call->out[0] + tile->targets[i] + first, chains, ZEROS, width);
+}
+
+static GM_INLINE void tile_run(const struct job *job, const struct tile *tile, const size_t width)
+{
+    const enum gm_op op = job->call->node->op;
+    for (size_t piece = 0; piece < job->pieces; piece++) {
+        for (size_t i = 0; op == GM_OP_MAX_POOL && i < TILE; i++)
+            pixel_pool(job, tile, i, channel_of(job, piece), width);
+        for (size_t i = 0; op == GM_OP_MAX_POOL_GRAD && i < TILE; i++)
+            pixel_unpool(job, tile, i, channel_of(job, piece), width);
+        if (op == GM_OP_CONV || op == GM_OP_CONV_GRAD_X)
+            tile_convolve(job, tile, piece, width);
+    }
+}
+
+/* Lists the taps that meet a phase, and returns the list's end. */
+static struct tap *taps_list(const struct gm_phase *phase, struct tap *list)
+{
+    for (uint32_t number = 0; number < phase->kh * phase->kw; number++) {
+        const struct gm_phase_tap at = gm_phase_tap_of(phase, number);
+        if (at.meets)
+            *list++ = (struct tap){.at = at, .number = number};
+    }
+    return list;
+}
+
+static void pixels_run(const struct job *job, const struct gm_phase *phase,
+                       struct gm_window_place at, size_t count, struct tap *list)
+{
+    struct tile tile = {.taps = list, .end = taps_list(phase, list)};
+    for (size_t done = 0; done < count; done += TILE) {
+        for (size_t i = 0; i < TILE; i++) {
+            tile.targets[i] = gm_phase_target(phase, at) * job->s.c;
+            for (struct tap *tap = tile.taps; tap < tile.end; tap++)
+                tap->pixels[i] = pixel_of(job, phase, at, tap->at);
+            if (done + i + 1 < count)
+                gm_phase_advance(phase, &at);
+        }
+        if (job->width == WIDTH)
+            tile_run(job, &tile, WIDTH);
+        else if (job->width == GM_LANE_COUNT)
+            tile_run(job, &tile, GM_LANE_COUNT);
+        else
+            tile_run(job, &tile, job->width);
+    }
+}
+
+static struct gm_phase phase_of(const struct job *job, size_t number)
+{
+    return gm_phase_of(job->s, job->call->inputs[0]->dims[0], job->back, number);
+}
+
+/* The first phase has the most lines. */
+static size_t band_count(const struct job *job)
+{
+    return gm_size_divide_up((size_t)phase_of(job, 0).down.count, job->item_size);
+}
+
+/* A band of a sample's lines goes through all phases, which read the same pixels. */
+static void band_item_run(void *ctx, size_t item, size_t thread)
+{
+    const struct job *job = ctx;
+    const size_t bands = band_count(job), first = item % bands * job->item_size;
+    const struct gm_window_place at = {(int64_t)(item / bands), (int64_t)first, 0};
+    for (size_t number = 0; number < gm_phase_count(job->s, job->back); number++) {
+        const struct gm_phase phase = phase_of(job, number);
+        const size_t lines = gm_size_min((size_t)phase.down.count - first, job->item_size);
+        pixels_run(job, &phase, at, lines * (size_t)phase.across.count,
+                   job->lists + thread * job->taps);
+    }
+}
+
+static void bands_run(struct job *job)
+{
+    const float *weights = job->call->in[1];
+    for (size_t at = 0; at < job->outside_at / sizeof *job->weights; at++) {
+        float piece[WIDTH] = {0};
+        for (size_t c = 0; c < job->width; c++)
+            piece[c] = weights[(channel_of(job, at / job->taps) + c) * job->taps + at % job->taps];
+        memcpy(&job->weights[at], piece, sizeof piece);
+    }
+    job->item_size = ITEM_TERMS / (job->taps * job->s.c * job->s.ow) + 1;
+    gm_pool_run(job->call->pool, job->call->inputs[0]->dims[0] * band_count(job), band_item_run,
+                job);
+}
+
+/* ---- the weights' gradient ---- */
+
+/* Some positions, and what four taps read there. The last tap may repeat. */
+struct positions {
+    size_t first, count;
+    uint32_t taps[TILE];
+    const float *pixels[POSITIONS][TILE];
+};
+
+static GM_INLINE void positions_add(const struct job *job, const struct positions *p, size_t piece,
+                                    const size_t width)
+{
+    const size_t first = channel_of(job, piece);
+    const float *dy = (const float *)job->call->in[1] + p->first * job->s.c + first;
+    struct piece *all =
+        job->weights + (p->first / GM_DOT_SEGMENT * job->pieces + piece) * job->taps;
+    struct piece chains[TILE];
+    GM_UNROLL
+    for (size_t i = 0; i < TILE; i++)
+        chains[i] = p->first % GM_DOT_SEGMENT == 0 ? (struct piece){0} : all[p->taps[i]];
+    for (size_t k = 0; k < p->count; k++, dy += job->s.c)
+        products_add(chains, p->pixels[k], first, dy, width);
+    GM_UNROLL
+    for (size_t i = 0; i < TILE; i++)
+        all[p->taps[i]] = chains[i];
+}
+
+static void positions_look_up(const struct job *job, const struct gm_phase *phase,
+                              const struct tap *list, size_t tap, struct positions *p)
+{
+    for (size_t i = 0; i < TILE; i++) {
+        struct gm_window_place at = gm_phase_place(phase, p->first);
+        p->taps[i] = (uint32_t)gm_size_min(tap + i, job->taps - 1);
+        for (size_t k = 0; k < p->count; k++, gm_phase_advance(phase, &at))
+            p->pixels[k][i] = pixel_of(job, phase, at, list[p->taps[i]].at);
+    }
+}
+
+static void segment_item_run(void *ctx, size_t item, size_t thread)
+{
+    const struct job *job = ctx;
+    const struct gm_phase phase = phase_of(job, 0);
+    const size_t strips = gm_size_divide_up(job->pieces, job->item_size);
+    const size_t left = item % strips * job->item_size;
+    const size_t right = gm_size_min(left + job->item_size, job->pieces);
+    struct tap *list = job->lists + thread * job->taps;
+    struct positions p = {.first = item / strips * GM_DOT_SEGMENT};
+    (void)taps_list(&phase, list);
+    for (const size_t end = gm_size_min(phase.rows, p.first + GM_DOT_SEGMENT); p.first < end;
+         p.first += POSITIONS) {
+        p.count = gm_size_min(end - p.first, POSITIONS);
+        for (size_t tap = 0; tap < job->taps; tap += TILE) {
+            positions_look_up(job, &phase, list, tap, &p);
+            for (size_t piece = left; piece < right; piece++) {
+                if (job->width == WIDTH)
+                    positions_add(job, &p, piece, WIDTH);
+                else if (job->width == GM_LANE_COUNT)
+                    positions_add(job, &p, piece, GM_LANE_COUNT);
+                else
+                    positions_add(job, &p, piece, job->width);
+            }
+        }
+    }
+}
+
+static void segments_run(struct job *job)
+{
+    const size_t segments = segment_count(job->call), size = job->pieces * job->taps;
+    const size_t threads = gm_pool_thread_count(job->call->pool);
+    const size_t strips = gm_size_divide_up(threads > 1 ? ITEMS_PER_THREAD * threads : 1, segments);
     float *dw = job->call->out[0];
-    for (size_t c = 0; c < job->channels; c++) {
-        for (size_t tap = 0; tap < taps; tap++)
-            *dw++ = gm_f32_canonical(0.0f + job->weights[tap * job->channels + c]);
+    job->item_size = gm_size_divide_up(job->pieces, strips);
+    gm_pool_run(job->call->pool, segments * gm_size_divide_up(job->pieces, job->item_size),
+                segment_item_run, job);
+    for (size_t at = 0; at < size; at++) {
+        struct piece sums = {0};
+        float totals[WIDTH];
+        for (size_t i = 0; i < segments * VECTORS; i++)
+            sums.v[i % VECTORS] += job->weights[i / VECTORS * size + at].v[i % VECTORS];
+        totals_store(totals, sums, ZEROS, WIDTH);
+        for (size_t c = 0; c < job->width; c++)
+            dw[(channel_of(job, at / job->taps) + c) * job->taps + at % job->taps] = totals[c];
     }
 }
 
 /* ---- the operations ---- */
 
-static struct gm_window window_of(const struct gm_cpu_call *call)
-{
-    return gm_node_window(call->node, call->inputs[0], call->inputs[1], call->outputs);
-}
-
-static void taps_list(struct job *job)
-{
-    job->tap_count = 0;
-    for (uint32_t number = 0; number < job->phase.kh * job->phase.kw; number++) {
-        const struct gm_phase_tap at = gm_phase_tap_of(&job->phase, number);
-        if (at.meets)
-            job->taps[job->tap_count++] = (struct tap){at, number};
-    }
-}
-
-/* The chains have no segments, so the plain kernels take larger windows. */
+/* The chains over a window have no segments, so the plain kernels take larger ones. */
 void GM_LEVEL(gm_cpu_window_run)(const struct gm_cpu_call *call)
 {
-    const struct gm_window s = window_of(call);
-    const enum gm_op op = call->node->op;
-    const bool back = op == GM_OP_CONV_GRAD_X || op == GM_OP_MAX_POOL_GRAD;
-    const size_t taps = (size_t)s.kh * s.kw;
-    if (taps > GM_DOT_SEGMENT) {
+    struct job job = job_of(call);
+    if (job.taps > GM_DOT_SEGMENT) {
         gm_cpu_launch_all(call);
         return;
     }
-    struct job job = {.call = call, .channels = s.c, .taps = (void *)call->scratch};
-    job.weights = (void *)(job.taps + taps);
-    job.item_rows = gm_size_round_up(ITEM_TERMS / (taps * s.c) + 1, TILE);
-    for (size_t c = 0; op == GM_OP_MAX_POOL && c < WIDTH; c++)
-        job.outside[c] = -INFINITY;
-    for (size_t c = 0; (op == GM_OP_CONV || op == GM_OP_CONV_GRAD_X) && c < s.c; c++) {
-        for (size_t tap = 0; tap < taps; tap++)
-            job.weights[tap * s.c + c] = ((const float *)call->in[1])[c * taps + tap];
-    }
-    for (size_t number = 0; number < gm_phase_count(s, back); number++) {
-        job.phase = gm_phase_of(s, call->inputs[0]->dims[0], back, number);
-        taps_list(&job);
-        if (op == GM_OP_CONV_GRAD_W)
-            weights_gradient_run(&job);
-        else
-            gm_pool_run(call->pool, gm_size_divide_up(job.phase.rows, job.item_rows),
-                        pixels_item_run, &job);
-    }
+    job.weights = (void *)call->scratch;
+    job.outside = (void *)(call->scratch + job.outside_at);
+    job.lists = (void *)(call->scratch + job.lists_at);
+    for (size_t c = 0; c < job.s.c; c++)
+        job.outside[c] = call->node->op == GM_OP_MAX_POOL ? -INFINITY : 0.0f;
+    if (call->node->op == GM_OP_CONV_GRAD_W)
+        segments_run(&job);
+    else
+        bands_run(&job);
 }
 
 size_t GM_LEVEL(gm_cpu_window_scratch)(const struct gm_cpu_call *call)
 {
-    const struct gm_window s = window_of(call);
-    const size_t taps = (size_t)s.kh * s.kw;
-    return taps > GM_DOT_SEGMENT
-               ? 0
-               : taps * (sizeof(struct tap) + segment_count(call) * s.c * sizeof(float));
+    const struct job job = job_of(call);
+    return job.taps > GM_DOT_SEGMENT ? 0 : job.end_at;
 }
