@@ -15,12 +15,10 @@
 #include "backends/cpu/level/level_stream.h"
 #include "base/size.h"
 #include "kernels/conv.cl"
-#include "kernels/num/dot.h"
 
 enum {
     ALIGN_FLOATS = 16,
     PLANES_MIN = 16, /* for vectors of planes */
-    PHASES_MAX = 16,
 };
 
 /* One product per image: result (planes, positions) = weights (planes, k) . patches (k, positions),
@@ -42,7 +40,6 @@ struct windows {
     size_t out_h, out_w;       /* positions */
     bool turned;               /* weight (0, 0) meets the window's last element */
     bool across;               /* vectors of planes: the transpose is computed */
-    bool phased;               /* a strided gradient, by phases (below) */
     bool flat;                 /* all positions are one run of the frame */
     size_t positions;          /* of a plane, with `flat` what is between rows included */
     size_t run, run_stride;    /* positions that are wanted together, and to the next ones */
@@ -65,93 +62,6 @@ static size_t k_count(const struct windows *s)
     return s->source_planes * s->v.kh * s->v.kw;
 }
 
-/* ---- phases ----
-   With strides, an element of the images' gradient meets only those weights whose row and column
-   have certain remainders. The elements that meet the same ones form a phase, which is a
-   convolution of dy without strides, and so has no terms that are known to be zero. Its k are
-   those of the whole sum that it keeps, and it adds them up in the segments of the whole sum. */
-
-struct phase {
-    size_t row, col;      /* The phase's first weight lies here. */
-    size_t top, left;     /* The phase's first element lies here. */
-    size_t height, width; /* It has so many elements, which may be none. */
-    size_t k_first, taps; /* where its k begin among those of all phases; its k for each plane */
-};
-
-/* How many numbers below `end` have this remainder. */
-static size_t remainders_count(size_t end, size_t remainder, size_t stride)
-{
-    return (end + stride - 1 - remainder) / stride;
-}
-
-static struct phase phase_of(const struct gm_conv *v, size_t row, size_t col)
-{
-    const size_t rows = remainders_count(v->kh, row, v->stride_h);
-    struct phase p = {.row = row,
-                      .col = col,
-                      .top = (row + v->stride_h - v->pad_h % v->stride_h) % v->stride_h,
-                      .left = (col + v->stride_w - v->pad_w % v->stride_w) % v->stride_w,
-                      .taps = rows * remainders_count(v->kw, col, v->stride_w)};
-    p.height = remainders_count(v->h, p.top, v->stride_h);
-    p.width = remainders_count(v->w, p.left, v->stride_w);
-    for (size_t r = 0; r < row; r++)
-        p.k_first += v->o * remainders_count(v->kh, r, v->stride_h) * v->kw;
-    for (size_t c = 0; c < col; c++)
-        p.k_first += v->o * rows * remainders_count(v->kw, c, v->stride_w);
-    return p;
-}
-
-/* Returns the number, among the k of all phases, of the phase's first one from this k of the whole
-   sum on. */
-static size_t phase_k(const struct gm_conv *v, const struct phase *p, size_t k)
-{
-    k = gm_size_min(k, v->o * v->kh * v->kw);
-    const size_t kh = k / v->kw % v->kh, kw = k % v->kw;
-    return p->k_first + k / (v->kh * v->kw) * p->taps +
-           remainders_count(kh, p->row, v->stride_h) *
-               remainders_count(v->kw, p->col, v->stride_w) +
-           (kh % v->stride_h == p->row ? remainders_count(kw, p->col, v->stride_w) : 0);
-}
-
-static size_t phases_workspace_bytes(const struct windows *s, size_t threads)
-{
-    const struct gm_conv *v = &s->v;
-    size_t most = 0;
-    for (size_t i = 0; i < v->stride_h * v->stride_w; i++) {
-        const struct phase p = phase_of(v, i / v->stride_w, i % v->stride_w);
-        for (size_t k = 0; p.height * p.width > 0 && k < k_count(s); k += GM_DOT_SEGMENT) {
-            const size_t count = phase_k(v, &p, k + GM_DOT_SEGMENT) - phase_k(v, &p, k);
-            const size_t size_bytes =
-                count == 0 ? 0
-                           : gm_gemm_workspace_bytes(v->call->gemm, threads, p.height * p.width,
-                                                     s->result_planes, count);
-            most = size_bytes > most ? size_bytes : most;
-        }
-    }
-    return most;
-}
-
-/* This is weights_turn for phases. */
-static void weights_sort(void *ctx, size_t plane, size_t thread)
-{
-    (void)thread;
-    const struct windows *s = ctx;
-    const struct gm_conv *v = &s->v;
-    for (size_t i = 0; i < v->kh * v->kw; i++) {
-        const size_t kh = i / v->kw, kw = i % v->kw;
-        const struct phase p = phase_of(v, kh % v->stride_h, kw % v->stride_w);
-        const size_t k = phase_k(v, &p, plane * v->kh * v->kw + i);
-        const size_t row = ((size_t)s->top * v->stride_h + p.top + v->pad_h - kh) / v->stride_h;
-        const size_t col = ((size_t)s->left * v->stride_w + p.left + v->pad_w - kw) / v->stride_w;
-        s->places[k] = (plane * s->rows + row) * s->cols + col;
-        for (size_t c = 0; c < s->planes_stride; c++)
-            s->by_k[k * s->planes_stride + c] =
-                c < s->result_planes
-                    ? s->weights[plane * s->source_stride + c * s->result_stride + i]
-                    : 0;
-    }
-}
-
 /* ---- windows ---- */
 
 /* The rest follows from what is set already. Returns the bytes for the whole call. */
@@ -169,11 +79,9 @@ static size_t windows_size(struct windows *s)
     s->frame_floats = round_up(s->source_planes * s->rows * s->cols);
     s->wide_floats = s->planes_stride * s->positions_stride;
     s->by_image = s->v.n >= 2 * threads;
-    size_t workspace_bytes = gm_gemm_workspace_bytes(
+    const size_t workspace_bytes = gm_gemm_workspace_bytes(
         level, s->by_image ? 1 : threads, s->across ? s->positions : s->result_planes,
         s->across ? s->result_planes : s->positions, k_count(s));
-    if (s->phased)
-        workspace_bytes = phases_workspace_bytes(s, s->by_image ? 1 : threads);
     s->area_floats = s->frame_floats + (1 + s->across) * s->wide_floats +
                      round_up(workspace_bytes / sizeof(float) + 1);
     s->by_k = (float *)(void *)s->v.call->scratch;
@@ -373,42 +281,6 @@ static void image_multiply(const struct windows *s, const float *frame, struct g
     gm_gemm_run(s->v.call->gemm, pool, c + s->wide_floats, &gemm);
 }
 
-/* Writes one phase into its rows of `turned`. `sums` has as much room, and the workspace follows
-   `turned`. */
-static void phase_multiply(const struct windows *s, const struct phase *p, const float *frame,
-                           struct gm_pool *pool, float *sums, float *turned)
-{
-    const struct gm_conv *v = &s->v;
-    const size_t row_bytes = s->planes_stride * sizeof *sums;
-    struct windows part = *s;
-    const struct patches patches = {&part, frame};
-    struct gm_gemm gemm = {.m = p->height * p->width,
-                           .n = s->result_planes,
-                           .a = {.gather = gather_patches, .gather_ctx = &patches, .masked = true},
-                           .b = {.row_stride = s->planes_stride, .col_stride = 1},
-                           .c = sums,
-                           .c_row_stride = s->planes_stride};
-    part.out_w = p->width;
-    for (size_t k = 0; gemm.m > 0 && k < k_count(s); k += GM_DOT_SEGMENT) {
-        const size_t first = phase_k(v, p, k);
-        gemm.k = phase_k(v, p, k + GM_DOT_SEGMENT) - first;
-        if (gemm.k == 0)
-            continue;
-        part.places = s->places + first;
-        gemm.b.data = s->by_k + first * s->planes_stride;
-        gm_gemm_run(v->call->gemm, pool, turned + s->wide_floats, &gemm);
-        gemm.addend = sums;
-    }
-    if (p->taps == 0)
-        memset(sums, 0, gemm.m * row_bytes);
-    for (size_t i = 0; i < gemm.m; i++) {
-        const size_t row = p->top + i / p->width * v->stride_h;
-        const size_t col = p->left + i % p->width * v->stride_w;
-        memcpy(turned + (row * v->w + col) * s->planes_stride, sums + i * s->planes_stride,
-               row_bytes);
-    }
-}
-
 static void image_run(const struct windows *s, size_t image, struct gm_pool *pool, float *area)
 {
     float *frame = area;
@@ -416,12 +288,7 @@ static void image_run(const struct windows *s, size_t image, struct gm_pool *poo
     frame_fill(s, s->source + image * s->source_planes * s->h * s->w, frame);
     if (s->across) {
         float *turned = wide + s->wide_floats;
-        for (size_t i = 0; s->phased && i < s->v.stride_h * s->v.stride_w; i++) {
-            const struct phase p = phase_of(&s->v, i / s->v.stride_w, i % s->v.stride_w);
-            phase_multiply(s, &p, frame, pool, wide, turned);
-        }
-        if (!s->phased)
-            image_multiply(s, frame, pool, turned);
+        image_multiply(s, frame, pool, turned);
         s->v.call->gemm->pack(wide, s->positions_stride, turned, s->planes_stride, 1, s->positions,
                               s->result_planes);
     } else {
@@ -439,7 +306,7 @@ static void image_item(void *ctx, size_t image, size_t thread)
 
 static void windows_run(struct windows *s)
 {
-    gm_pool_run(s->v.call->pool, s->source_planes, s->phased ? weights_sort : weights_turn, s);
+    gm_pool_run(s->v.call->pool, s->source_planes, weights_turn, s);
     if (s->by_image)
         gm_pool_run(s->v.call->pool, s->v.n, image_item, s);
     for (size_t i = 0; !s->by_image && i < s->v.n; i++)
@@ -524,16 +391,6 @@ static struct windows grad_of(const struct gm_cpu_call *call, size_t *scratch_by
         .out_w = v.w,
         .turned = true,
     };
-    /* Tensor cores add their terms in blocks, so none may be left out. */
-    s.phased = call->node->tc == 0 && v.c >= PLANES_MIN && v.stride_h * v.stride_w > 1 &&
-               v.stride_h * v.stride_w <= PHASES_MAX;
-    if (s.phased) {
-        s.top = (ptrdiff_t)((v.kh - 1) / v.stride_h);
-        s.left = (ptrdiff_t)((v.kw - 1) / v.stride_w);
-        s.spread_h = s.spread_w = 1;
-        s.rows = (size_t)s.top + (v.h - 1 + v.pad_h) / v.stride_h + 1;
-        s.cols = (size_t)s.left + (v.w - 1 + v.pad_w) / v.stride_w + 1;
-    }
     *scratch_bytes = windows_size(&s);
     return s;
 }
