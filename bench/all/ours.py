@@ -4,9 +4,11 @@ A command's time is that of its whole process, and a call's leaves out Python's 
 peers' times do.
 """
 
+import contextlib
 import json
 import os
 import subprocess
+import threading
 import time
 from typing import Any
 
@@ -38,24 +40,31 @@ def train(interface: str, job: str, out: str) -> Figures:
 
 
 def step(interface: str, job: str, out: str, steps: int, settings: dict[str, Any]) -> Figures:
-    """Returns the mean time of the steps that follow the first, from the arrival of their events."""
-    settings = {**settings, "train.steps": steps + 1, "train.shards": 1}
+    """Returns the mean time of the steps that follow the first, from the arrival of their events.
+
+    A run hashes twenty of its states, however short it is. So this one is long, and stops early.
+    """
+    settings = {**settings, "train.steps": 1000, "train.shards": 1}
     events: list[tuple[float, float]] = []
+    enough = threading.Event()
 
     def listen(event: Any) -> None:
         if event["event"] == "step":
             events.append((time.monotonic(), event["loss"]))
+        if len(events) > steps:
+            enough.set()
 
     if interface == "command":
         command = command_of("train", job, out=out, json=True)
         command += [f"--set={name}={json.dumps(value)}" for name, value in settings.items()]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as child:
-            for line in child.stdout or ():
-                listen(json.loads(line))
-        if child.returncode != 0:
-            raise subprocess.CalledProcessError(child.returncode, command)
+            while child.stdout is not None and not enough.is_set():
+                listen(json.loads(child.stdout.readline()))
+            child.kill()
     else:
-        gradmill.train(job, out=out, set=settings, device="cpu", progress=False, on_event=listen)
+        watch = {"on_event": listen, "cancel": enough, "progress": False}
+        with contextlib.suppress(gradmill.CancelledError):
+            gradmill.train(job, out=out, set=settings, device="cpu", **watch)
     return Figures((events[steps][0] - events[0][0]) / steps, [events[0][1]])
 
 
