@@ -280,6 +280,8 @@ class JobFile:
         for field, value in changes.items():
             if value is not None and field in _REPLACES and _REPLACES[field] not in changes:
                 _field_set(self._job, _REPLACES[field], None)
+            if field in ("precision", "profile") and value not in (None, "int8", "int8/2"):
+                _field_set(self._job, "f32_forward", None)
         fresh: Record = {}
         for field, value in changes.items():
             _field_set(fresh, field, value)

@@ -403,7 +403,7 @@ static enum gm_status job_compose_and_use(struct gm_market *market,
     enum gm_status status = gm_compose_source(
         &asked, outline ? GM_COMPOSE_OUTLINE : GM_COMPOSE_TRAINING, store, &composed, err);
     if (status == GM_OK) {
-        status = gm_exported_precision_check(&composed, err);
+        status = gm_exported_precision_check(&composed, NULL, err);
         if (status == GM_OK)
             status = gm_compose_sites_check(&composed, err);
         if (status == GM_OK && market->tell != NULL)

@@ -41,6 +41,8 @@ def the_precision_keeps_its_profile_where_it_had_one():
     assert train("f32_forward=true")["profile"] == "int8/2"
     tiny.job(version=3, profile="int8/2")
     assert train("precision=int8")["profile"] == "int8/2"
+    tiny.job(version=3, profile="int8/2", f32_forward=True)
+    assert train("precision=bf16")["profile"] == "tensor24/2"
 
 
 def an_f32_forward_pass_has_the_loss_of_f32_and_other_gradients():

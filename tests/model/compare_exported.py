@@ -162,7 +162,7 @@ def test_a_profile_that_changes_the_models_own_products_much_is_warned_of():
 
 
 def test_a_stored_export_trains_to_its_hash():
-    for name in ("graph1", "graph2"):
+    for name in ("graph1", "graph2", "graph-int8"):
         with tarfile.open(HERE.parents[1] / f"stored/{name}.txz") as archive:
             os.mkdir(name)
             for member in filter(tarfile.TarInfo.isfile, archive):

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import json
+import logging
 import numbers
 import os
 import re
+import threading
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,7 +18,7 @@ import torch
 
 from .. import _data, _scratch
 from .._errors import Error, error
-from .._library import Record, logger
+from .._library import Record, logger, options, text
 from .._progress import Progress
 from . import columns, files
 from .check import Reference, label_counts
@@ -42,6 +44,10 @@ _FILES = (
 _COUPLED = (
     "The loss of a batch is not the mean of its samples' losses. It sees the samples of one shard "
     "at a time, so the result depends on train.shards."
+)
+_F32_FORWARD = (
+    'int8 would change this model\'s gradient by over 10 %, so the job has "f32_forward": true, and '
+    "only its backward pass is in int8."
 )
 _DIFFERENCES = ("augmentation", "gradient_hooks", "python_state")
 
@@ -217,7 +223,26 @@ class _Export:
         return document
 
 
-def _write_job(folder: Path, name: str, train: Record, validation: Any, precision: str) -> None:
+def _needs_f32_forward(job: Path, watch: Progress) -> bool:
+    """Asks a dry run, which measures the error of int8. `train` repeats all else that it says."""
+    thread = threading.get_ident()
+
+    def is_from_elsewhere(record: logging.LogRecord) -> bool:
+        return record.thread != thread
+
+    logger.addFilter(is_from_elsewhere)
+    try:
+        report = watch.call("train", text(job), options({"dry_run": True, "device": "cpu"}))
+    except Error as cause:
+        if cause.status == "CANCELLED":
+            raise
+        report = cause.result
+    finally:
+        logger.removeFilter(is_from_elsewhere)
+    return "needs_f32_forward" in report
+
+
+def _write_job(folder: Path, name: str, train: Record, validation: Any, top: Record) -> Path:
     data: Record = (
         {"validation": float(validation)} if isinstance(validation, float) and validation else {}
     )
@@ -226,7 +251,7 @@ def _write_job(folder: Path, name: str, train: Record, validation: Any, precisio
     train = {"epochs": 3, **train, "clip_norm": 1}
     defaults = {"optimizer": {"lr": 5e-5}, "schedule": {"name": "linear"}}
     name = re.sub(r"[^A-Za-z0-9._-]+", "-", name).lstrip(".-")[:64] or "job"
-    files.write_job(folder, name, data, {**train, **defaults}, **_PRECISIONS[precision])
+    return files.write_job(folder, name, data, {**train, **defaults}, **top)
 
 
 def _validation(given: Any, rows: Rows, copies: int) -> Rows | float | None:
@@ -292,7 +317,11 @@ def export(
         files.write_model(scratch, graph, document.tensors({}))
         is_whole = graph["couples_samples"] or graph.get("samples_min", 1) > 1
         train = {"batch": samples} | ({"shards": 1} if is_whole else {})
-        _write_job(scratch, out.name, train, validation, settings.precision)
+        top = _PRECISIONS[settings.precision]
+        job = _write_job(scratch, out.name, train, validation, top)
+        if settings.precision == "int8" and _needs_f32_forward(job, watch):
+            _write_job(scratch, out.name, train, validation, top | {"f32_forward": True})
+            logger.warning("%s", _F32_FORWARD)
         for array in scratch.glob("*.npy"):
             with contextlib.suppress(OSError):  # Some file systems have no modes.
                 array.chmod(0o600)

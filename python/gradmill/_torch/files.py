@@ -77,7 +77,7 @@ def write_model(folder: Path, graph: Record, tensors: Mapping[str, torch.Tensor]
     shutil.copymode(folder / "graph.json", folder / "model.safetensors")
 
 
-def write_job(folder: Path, name: str, data: Record, train: Record, **more: str) -> Path:
+def write_job(folder: Path, name: str, data: Record, train: Record, **more: object) -> Path:
     job = {
         "version": 3,
         "name": name,

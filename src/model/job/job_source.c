@@ -73,13 +73,18 @@ static bool field_is(const struct gm_json *doc, const char *name, const char *te
 }
 
 /* "precision" and "profile" both give the job's arithmetic, so the one that is set replaces the
-   file's other. The precision "int8" could mean the older profile, and so leaves int8/2 alone. */
+   file's other. The precision "int8" could mean the older profile, and so leaves int8/2 alone.
+   The file's "f32_forward" belongs to its int8, and goes with it. */
 static void arithmetic_replace(struct gm_json *doc)
 {
     const bool precision = json_object_get(doc->set, "precision") != NULL;
     const bool agree = field_is(doc, "precision", "int8") && field_is(doc, "profile", "int8/2");
-    if (precision != (json_object_get(doc->set, "profile") != NULL))
-        (void)json_object_del(doc->root, precision && !agree ? "profile" : "precision");
+    if (precision == (json_object_get(doc->set, "profile") != NULL))
+        return;
+    (void)json_object_del(doc->root, precision && !agree ? "profile" : "precision");
+    if (!field_is(doc, "precision", "int8") && !field_is(doc, "profile", "int8/2") &&
+        json_object_get(doc->set, "f32_forward") == NULL)
+        (void)json_object_del(doc->root, "f32_forward");
 }
 
 enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_json **out,

@@ -12,9 +12,9 @@ enum { SAMPLES = 4 };
 /* The largest tolerated error, relative to the gradient's norm. bench/results/accuracy.md has the
    errors of published models. */
 static const double ERROR_MAX = 0.1;
-/* The CPU emulates a whole profile slowly, so that error is measured only up to this many FLOPs,
-   which is enough for ResNet-50 at 224 pixels. */
-static const double WHOLE_FLOPS_MAX = 1.5e11;
+/* The error of a whole profile is measured only up to this many FLOPs. The CPU emulates tensor
+   cores slowly, so theirs suffice for ResNet-50 at 224 pixels, and those of int8 for ViT-large. */
+static const double TENSOR_FLOPS_MAX = 1.5e11, INT8_FLOPS_MAX = 1.5e12;
 
 struct comparison {
     enum gm_profile profile;
@@ -130,7 +130,8 @@ static bool has_weights(const struct gm_job *job)
     return found;
 }
 
-enum gm_status gm_exported_precision_check(const struct gm_composed *composed, struct gm_error *err)
+enum gm_status gm_exported_precision_check(const struct gm_composed *composed,
+                                           bool *needs_f32_forward, struct gm_error *err)
 {
     struct gm_job *job = composed->job;
     const struct gm_exported *graph = gm_exported_of(composed->model);
@@ -148,20 +149,23 @@ enum gm_status gm_exported_precision_check(const struct gm_composed *composed, s
     GM_TRY(gm_train_grad_program(composed->model, samples, 0, &program, err));
     const enum gm_status status = constant_matmuls_round(program, graph, 0, &products, err);
     c.of_products = products > 0 && gm_profile_is_tensor(c.profile);
-    c.of_whole = (double)gm_program_flops(program) <= WHOLE_FLOPS_MAX;
+    c.of_whole = (double)gm_program_flops(program) <=
+                 (gm_profile_is_int8(c.profile) ? INT8_FLOPS_MAX : TENSOR_FLOPS_MAX);
     if (status != GM_OK || !(c.of_products || c.of_whole)) {
         gm_program_free(program);
         return status;
     }
     GM_TRY(gradient_errors_on_cpu(composed, program, &c, err));
-    if (!(c.whole_error <= ERROR_MAX))
+    const bool is_large = !(c.whole_error <= ERROR_MAX);
+    const bool advises = is_large && gm_profile_is_int8(job->profile) && !job->f32_forward;
+    if (needs_f32_forward != NULL)
+        *needs_f32_forward = advises;
+    if (is_large)
         gm_warn(&job->warnings,
                 "%s changes the gradient of this model's first samples by %.0f %%, so it may learn "
                 "less than in f32; compare a short run in both%s",
                 gm_profile_name(job->profile), 100 * c.whole_error,
-                gm_profile_is_int8(job->profile) && !job->f32_forward
-                    ? ", or add \"f32_forward\": true"
-                    : "");
+                advises ? ", or add \"f32_forward\": true" : "");
     if (c.products_error <= ERROR_MAX)
         return GM_OK;
     return gm_json_fail(

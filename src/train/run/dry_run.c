@@ -344,11 +344,15 @@ static enum gm_status outline_report(void *call, const struct gm_composed *compo
 {
     struct gm_train_devices devices = {0};
     json_t *report = NULL;
-    GM_TRY(gm_exported_precision_check(composed, err));
+    bool needs_f32_forward = false;
+    GM_TRY(gm_exported_precision_check(composed, &needs_f32_forward, err));
     enum gm_status status = gm_train_devices_open(&devices, call, composed, err);
     if (status == GM_OK)
         status = gm_dry_run_report(call, composed->job->source.path, composed,
                                    &devices.placement.devices[0], &report, err);
+    if (report != NULL && needs_f32_forward &&
+        json_object_set_new(report, "needs_f32_forward", json_true()) != 0)
+        status = gm_error_no_memory(err);
     if (report != NULL && gm_call_result(call, report, err) != GM_OK)
         status = GM_NO_MEMORY;
     gm_devices_close(&devices.opened);

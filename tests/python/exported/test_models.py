@@ -221,6 +221,54 @@ def test_attention_by_hand_learns_in_a_lower_precision(precision):
     assert rounded[-1] < 0.8 * rounded[0]
 
 
+def wide_convnet():
+    return nn.Sequential(
+        *(nn.Conv2d(3, 40, 3, padding=1), nn.GELU(), nn.Conv2d(40, 48, 3, 2, 1)),
+        *(nn.GELU(), nn.Conv2d(48, 36, 1), nn.GELU(), nn.ConvTranspose2d(36, 34, 2, 2)),
+        *(nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(34, 3)),
+    )
+
+
+def stripes(count):
+    return [
+        (torch.randn(3, 8, 8) + 2 * torch.eye(3)[at % 3, :, None, None], at % 3)
+        for at in range(count)
+    ]
+
+
+def classify(model, x, y):
+    return F.cross_entropy(model(x), y)
+
+
+def test_convolutions_learn_in_int8_and_have_one_hash(broker):
+    job = gradmill.export(wide_convnet(), stripes(24), loss=classify, out="job", precision="int8")
+    assert "f32_forward" not in json.loads(job.read_text())
+    job_change(job, steps=12, batch=8, shards=2, optimizer={"lr": 0.01})
+    rounded = losses(has_one_hash(job))
+    exact = losses(gradmill.train(job, out="exact", precision="f32"))
+    assert rounded != exact
+    assert rounded == pytest.approx(exact, abs=0.05)
+    assert rounded[-1] < 0.5 * rounded[0]
+
+
+def test_int8_keeps_the_forward_pass_in_f32_where_it_would_spoil_the_gradient(caplog):
+    # The inputs have a large offset, which the bias removes again.
+    model = nn.Sequential(nn.Conv2d(40, 40, 3), nn.Flatten())
+    with torch.no_grad():
+        model[0].bias -= 300 * model[0].weight.sum((1, 2, 3))
+    rows = [(300 + torch.randn(40, 3, 3), at) for at in range(8)]
+    job = gradmill.export(model, rows, loss=classify, out="job", precision="int8")
+    assert json.loads(job.read_text())["f32_forward"] is True
+    assert "only its backward pass is in int8" in caplog.text
+    assert gradmill.dry_run(job, f32_forward=False)["needs_f32_forward"]
+    caplog.clear()
+    mixed = losses(gradmill.train(job, out="mixed"))
+    assert "changes the gradient" not in caplog.text
+    exact = losses(gradmill.train(job, out="exact", precision="f32"))
+    assert mixed[0] == exact[0] and mixed != exact
+    assert gradmill.train(job, out="halves", precision="bf16").result["profile"] == "tensor24/2"
+
+
 @pytest.mark.parametrize("precision", ["bf16", "int8"])
 def test_a_transposed_product_of_a_frozen_layer_trains_in_a_lower_precision(precision):
     def loss(model, x, y):
