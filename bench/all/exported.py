@@ -103,9 +103,9 @@ def train(name: str, texts: str, compiles: bool) -> Figures:
         return float(value.detach())
 
     batches = batches_of(name, rows)
-    first = [step(batch) for batch in (batches if name == "MiniLM" else batches[:1])][0]
+    losses = [step(batch) for batch in (batches if name == "MiniLM" else batches[:1])]
     start = time.monotonic()
     for batch in batches:
         step(batch)
     # The two sides begin with other texts, so only the images' first losses can be compared.
-    return Figures((time.monotonic() - start) / len(batches), [] if name == "MiniLM" else [first])
+    return Figures((time.monotonic() - start) / len(batches), [] if name == "MiniLM" else losses)

@@ -1,6 +1,7 @@
-/* Tests how much scratch memory a GPU needs on top of an adapter's memory plan. No tensor is
+/* Tests how much scratch memory a GPU needs on top of a task's memory plan. No tensor is
    computed. */
 #include "backend/steps.h"
+#include "core/autodiff.h"
 #include "gm_test.h"
 #include "job/memory.h"
 #include "shapes.h"
@@ -87,6 +88,52 @@ Test(scratch, a_gpu_can_run_a_task_in_the_memory_that_the_broker_asks_for)
             gm_steps_fini(&steps);
             gm_plan_free(plan);
         }
+        gm_program_free(program);
+    }
+}
+
+/* Builds one convolution of 3 by 3 pixels, with its gradients. */
+static struct gm_program *convolution_program(uint64_t side, uint64_t channels)
+{
+    struct gm_builder *b = gm_builder_new();
+    struct gm_program *program;
+    const uint64_t image[] = {8, side, side, channels}, weights[] = {channels, channels, 3, 3};
+    const gm_value in[] = {
+        gm_builder_input(b, GM_SOURCE_TENSOR, "x", gm_tensor_desc_make(GM_DTYPE_F32, 4, image)),
+        gm_builder_input(b, GM_SOURCE_TENSOR, "w", gm_tensor_desc_make(GM_DTYPE_F32, 4, weights))};
+    const gm_value y =
+        gm_builder_node(b, GM_OP_CONV, 2, in, (uint64_t[]){1, 1, 1, 1, 1, 1, 1}, 0, NULL);
+    gm_value gradients[2];
+    gm_autodiff(b, gm_builder_node(b, GM_OP_SUM_SQUARES, 1, &y, NULL, 0, NULL), 2, in, gradients);
+    gm_builder_output(b, "dx", gradients[0]);
+    gm_builder_output(b, "dw", gradients[1]);
+    cr_assert_eq(gm_builder_finish(b, &program, NULL), GM_OK);
+    return program;
+}
+
+/* The segments of the weights' gradient, or in int8 its unfolded image, outgrow any activation. */
+Test(scratch, the_broker_counts_the_scratch_memory_of_convolutions)
+{
+    const struct gm_tuning tuning = {.kind = GM_TUNING_GPU,
+                                     .compute_units = 128,
+                                     .int8 = GM_INT8_MMA,
+                                     .tensor = gm_profile_tc(GM_PROFILE_TENSOR24)};
+    for (size_t i = 0; i < 2 * KINDS; i++) {
+        struct gm_program *program =
+            i < KINDS ? convolution_program(112, 64) : convolution_program(56, 512);
+        struct gm_task_memory memory;
+        struct gm_plan *plan = NULL;
+        struct gm_steps steps;
+        gm_program_profile_set(program, PROFILES[i % KINDS]);
+        cr_assert_eq(gm_task_memory_estimate_plain(program, &memory, NULL), GM_OK);
+        cr_assert_eq(gm_task_memory_estimate_least(program, PROFILES[i % KINDS], &memory, NULL),
+                     GM_OK);
+        cr_assert_eq(gm_plan_least(program, GM_TRACE_ROOTS, 0, &plan, NULL), GM_OK);
+        cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
+        cr_expect_leq(gm_plan_device_bytes(plan) + steps.scratch_bytes + steps.roots_bytes,
+                      gm_task_memory_needed(&memory, 0), "case %zu", i);
+        gm_steps_fini(&steps);
+        gm_plan_free(plan);
         gm_program_free(program);
     }
 }

@@ -16,6 +16,7 @@ struct job {
     size_t pixels, ins, outs, taps;
     size_t blocks;               /* of one pixel */
     size_t tiles;                /* of a work item */
+    size_t panel_bytes;          /* A half block needs only half of the words. */
     size_t weights_at, lines_at; /* in bytes */
     /* This begins with the image's panels, and then has one of zeros for the padding. */
     unsigned char *area;
@@ -41,19 +42,23 @@ static struct job job_of(const struct gm_int8_conv *conv)
 {
     const struct gm_window s = conv->s;
     struct job job = {.conv = conv,
-                      .pixels = conv->samples * (conv->back ? s.oh * s.ow : s.h * s.w),
+                      .pixels =
+                          conv->samples * (conv->back ? s.oh : s.h) * (conv->back ? s.ow : s.w),
                       .ins = conv->back ? s.o : s.c,
                       .outs = conv->back ? s.c : s.o,
                       .taps = (size_t)s.kh * s.kw};
     job.blocks = gm_size_divide_up(job.ins, GM_INT8_BLOCK);
-    job.weights_at = (pixel_panels(&job) + job.blocks) * conv->kernels->panel_bytes;
-    job.lines_at = job.weights_at + weight_panels(&job) * conv->kernels->panel_bytes;
+    job.panel_bytes = conv->kernels->panel_bytes;
+    if (gm_int8_is_half(job.ins))
+        job.panel_bytes -= (job.panel_bytes - sizeof(struct gm_int8_panel)) / 2;
+    job.weights_at = (pixel_panels(&job) + job.blocks) * job.panel_bytes;
+    job.lines_at = job.weights_at + weight_panels(&job) * job.panel_bytes;
     return job;
 }
 
 static struct gm_int8_panel *panel_at(const struct job *job, size_t area_at, size_t index)
 {
-    return (void *)(job->area + area_at + index * job->conv->kernels->panel_bytes);
+    return (void *)(job->area + area_at + index * job->panel_bytes);
 }
 
 static size_t terms_from(const struct job *job, size_t block)
@@ -143,7 +148,7 @@ static void tile_run(const struct job *job, const gm_int8_line *lines, size_t ro
     for (size_t tap = 0; tap < job->taps; tap++, lines += LINES) {
         for (size_t block = 0; lines[0] != NULL && block < job->blocks; block++) {
             kernels->multiply_lines(
-                lines, block * kernels->panel_bytes,
+                lines, block * job->panel_bytes,
                 panel_at(job, job->weights_at, first + tap * job->blocks + block),
                 gm_int8_is_half(terms_from(job, block)), from, from == *chains ? LINES : 0, chains);
             from = *chains;
