@@ -18,8 +18,7 @@ GM_FN void gm_wd_rows_compute(GM_LOCAL_MEM const struct gm_wp *p,
                               gm_u32 channel, gm_u32 first, gm_u32 last)
 {
     float chain[GM_WD_ROWS] = {0.0f};
-    _Pragma("unroll 4") for (gm_u32 k = 0; k < last - first; k++)
-    {
+    for (gm_u32 k = 0; k < last - first; k++) {
         struct gm_wp_index term = terms[k];
         const float right = p->right[p->columns[col].right + term.other];
         term.offset += channel;
