@@ -9,6 +9,13 @@
 
 enum { ITEM_FLOATS = 1 << 14, LINE = 16 };
 
+/* A tap that meets the phase. It begins a run of `adjacent` taps that read one pixel after another.
+ */
+struct met {
+    uint32_t number, adjacent;
+    struct gm_phase_tap tap;
+};
+
 struct job {
     const struct gm_cpu_call *call;
     struct gm_window s;
@@ -19,7 +26,7 @@ struct job {
     /* The scratch memory begins with the weights or their gradient, in the order of the terms.
        Then come the taps that meet the phase, and the phase's rows of dx. */
     float *weights, *results; /* These are NULL while the workspace is being measured. */
-    uint32_t *met;
+    struct met *met;
     size_t workspace_at, workspace_bytes;
 };
 
@@ -38,12 +45,13 @@ static struct job job_of(const struct gm_cpu_call *call)
                       .phase = gm_phase_of(s, call->inputs[0]->dims[0], back, 0)};
     const bool scatters = gm_phase_count(s, back) > 1 && !call->node->int8;
     const size_t met_at = gm_size_round_up(job.taps * s.o * (s.c / s.groups), LINE);
-    const size_t results_at = met_at + gm_size_round_up(job.taps, LINE);
+    const size_t results_at =
+        met_at + gm_size_round_up(job.taps * sizeof *job.met / sizeof(float), LINE);
     job.workspace_at =
         results_at + gm_size_round_up(scatters ? job.phase.rows * job.outs : 0, LINE);
     if (call->in[0] != NULL) {
         job.weights = (float *)(void *)call->scratch;
-        job.met = (uint32_t *)(void *)(job.weights + met_at);
+        job.met = (struct met *)(void *)(job.weights + met_at);
         job.results = scatters ? job.weights + results_at : NULL;
     }
     return job;
@@ -124,14 +132,13 @@ static void rows_unfold(const void *ctx, float *target, size_t stride, size_t fi
                         size_t k, size_t terms)
 {
     const struct job *job = ctx;
-    const bool adjacent = !job->back && job->s.groups == 1 && job->s.dilation_w == 1;
     const struct gm_window_place at = gm_phase_place(&job->phase, first);
-    for (struct run run; terms > 0; terms -= run.count, k += run.count, target += run.count) {
-        const size_t tap = job->met[k / job->ins];
-        const size_t taps = adjacent ? job->s.kw - tap % job->s.kw : 1;
-        run = (struct run){gm_phase_tap_of(&job->phase, tap), k % job->ins,
-                           gm_size_min(taps * job->ins - k % job->ins, terms)};
-        run_unfold(job, run, at, rows, target, stride);
+    const struct met *met = job->met + k / job->ins;
+    for (size_t channel = k % job->ins; terms > 0; channel = 0, met += met->adjacent) {
+        const size_t count = gm_size_min(met->adjacent * job->ins - channel, terms);
+        run_unfold(job, (struct run){met->tap, channel, count}, at, rows, target, stride);
+        terms -= count;
+        target += count;
     }
 }
 
@@ -148,7 +155,7 @@ static void weights_gather(const void *ctx, float *target, size_t stride, size_t
 {
     const struct job *job = ctx;
     for (size_t tap = k / job->ins, out = k % job->ins; terms > 0; terms--, target += stride) {
-        const size_t row = (job->group * job->ins + out) * job->taps + job->met[tap];
+        const size_t row = (job->group * job->ins + out) * job->taps + job->met[tap].number;
         floats_copy(target, job->weights + row * job->outs + first, columns);
         out = out + 1 < job->ins ? out + 1 : 0;
         tap += out == 0;
@@ -251,11 +258,13 @@ static void product_run(struct job *job, const struct gm_gemm *gemm)
 /* Lists the taps that meet the phase, or `all`, and returns the number of their terms. */
 static size_t taps_list(const struct job *job, bool all)
 {
+    const bool joins = !job->back && job->s.groups == 1 && job->s.dilation_w == 1;
     size_t count = 0;
-    for (uint32_t tap = 0; tap < job->taps; tap++) {
+    for (uint32_t number = 0; number < job->taps; number++) {
+        const struct gm_phase_tap tap = gm_phase_tap_of(&job->phase, number);
         if (job->met != NULL)
-            job->met[count] = tap;
-        count += all || gm_phase_tap_of(&job->phase, tap).meets;
+            job->met[count] = (struct met){number, joins ? job->s.kw - number % job->s.kw : 1, tap};
+        count += all || tap.meets;
     }
     return count * job->ins;
 }
