@@ -230,15 +230,19 @@ def _needs_f32_forward(job: Path, watch: Progress) -> bool:
     def is_from_elsewhere(record: logging.LogRecord) -> bool:
         return record.thread != thread
 
+    failure = None
     logger.addFilter(is_from_elsewhere)
     try:
         report = watch.call("train", text(job), options({"dry_run": True, "device": "cpu"}))
     except Error as cause:
         if cause.status == "CANCELLED":
             raise
-        report = cause.result
+        report, failure = cause.result, cause.message
     finally:
         logger.removeFilter(is_from_elsewhere)
+    watch.check()
+    if not report:  # A job that does not fit this machine's memory still has a report.
+        logger.warning("The error of int8 could not be measured: %s", failure)
     return "needs_f32_forward" in report
 
 
