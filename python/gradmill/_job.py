@@ -277,6 +277,9 @@ class JobFile:
         return {field: _field_value_to_json(field, value) for field, value in changes.items()}
 
     def _apply(self, changes: Record) -> None:
+        # The precision "int8" could mean the older profile, and so leaves int8/2 alone.
+        if changes.get("precision") == "int8" and self._job.get("profile") == "int8/2":
+            changes = {"profile": "int8/2", **changes, "precision": None}
         for field, value in changes.items():
             if value is not None and field in _REPLACES and _REPLACES[field] not in changes:
                 _field_set(self._job, _REPLACES[field], None)

@@ -95,7 +95,7 @@ class Reference:
             raise error("USAGE", "the loss depends on no parameter of the model with requires_grad")
         if not math.isfinite(loss := self.outcome.loss):
             where = f"rows {list(batch.indices)} of {batch.what}"
-            hint = ", as it is if all their labels are ignored; if so, leave such rows out"
+            hint = "; look for NaN in them and in the weights, and for rows without any label"
             raise error("INVALID", f"PyTorch's loss on {where} is {loss}" + hint * math.isnan(loss))
 
     def _observed(self, finds_draws: bool = False) -> tuple[torch.Tensor, effects.Observer]:

@@ -289,7 +289,12 @@ static enum gm_status exported_check(struct gm_job *job, const struct gm_exporte
         return gm_json_fail(job->doc, "data.kind", GM_UNSUPPORTED, err,
                             "a federated job cannot train a loss that couples samples, because a "
                             "site runs one record at a time");
-    return graph->frozen.param_count > graph->constant_count ? GM_OK : gm_job_int8_choose(job, err);
+    /* With frozen weights, a job may name int8/1. That is also what the precision means for a graph
+       of version 1, whose jobs keep their hashes. */
+    const bool keeps_int8_1 = graph->frozen.param_count > graph->constant_count &&
+                              (json_integer_value(json_object_get(graph->root, "version")) == 1 ||
+                               json_object_get(job->doc->root, "precision") == NULL);
+    return keeps_int8_1 ? GM_OK : gm_job_int8_choose(job, err);
 }
 
 /* A misspelt name would silently leave its parameters at the optimizer's own rate. */

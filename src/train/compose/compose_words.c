@@ -265,6 +265,22 @@ static void coupled_samples_warn(const struct gm_composed *composed, const struc
             train->batch / train->shards, train->batch);
 }
 
+static void unused_int8_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_program *program = composed->programs.gradient;
+    const enum gm_profile profile = composed->recipe.profile;
+    if (!gm_profile_is_int8(profile) || program == NULL)
+        return;
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        if (program->nodes[n].int8)
+            return;
+    }
+    say(to, GM_WARNING "%s has no effect, since %s", gm_profile_name(profile),
+        profile == GM_PROFILE_INT8
+            ? "no linear layer is frozen: write \"int8/2\""
+            : "no layer has over 32 inputs and outputs, or channels in a group");
+}
+
 void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
                       void *ctx)
 {
@@ -278,6 +294,7 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
     early_stopping_warn(composed, &to);
     rope_warn(composed, &to);
     batch_warn(composed, &to);
+    unused_int8_warn(composed, &to);
     upgrade_gain_warn(composed, &to);
     coupled_samples_warn(composed, &to);
     prompting_warn(composed->job, &to);
@@ -474,18 +491,6 @@ static void sinks_describe(const struct gm_sink_mlps *sinks, const struct tellin
         say(to, "int8: because of massive activations, the forward pass is f32 in%s", names);
 }
 
-static void unused_int8_warn(const struct gm_composed *composed, const struct telling *to)
-{
-    const struct gm_program *program = composed->programs.gradient;
-    if (composed->recipe.profile != GM_PROFILE_INT8_2 || program == NULL)
-        return;
-    for (uint32_t n = 0; n < program->node_count; n++) {
-        if (program->nodes[n].int8)
-            return;
-    }
-    say(to, "int8/2 has no effect, since no linear layer has over 32 inputs and outputs");
-}
-
 static void job_describe(const struct gm_composed *composed, struct telling to, struct telling warn)
 {
     static const char *const schedules[] = {"constant", "linear decay", "cosine decay"};
@@ -503,8 +508,9 @@ static void job_describe(const struct gm_composed *composed, struct telling to, 
             gm_profile_name(recipe->profile), recipe->shard_count - recipe->second_first,
             gm_profile_name(recipe->second_profile));
     old_profile_tell(recipe, &to);
+    if (composed->job->f32_forward && recipe->profile == GM_PROFILE_INT8_2)
+        say(&to, "int8: only the backward pass, since the job has \"f32_forward\"");
     sinks_describe(&composed->sinks, &to);
-    unused_int8_warn(composed, &to);
     if (composed->prompts != NULL)
         prompts_describe(composed, &to);
     else if (composed->job->data.kind == GM_DATA_TEXT)

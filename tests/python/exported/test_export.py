@@ -293,7 +293,7 @@ def test_a_buffer_that_changes_is_refused_and_restored(loss, message):
 
 
 def test_compared_rows_without_labels_are_explained():
-    refused("nan, .* labels are ignored", mlp(), [(x, -100) for x, _ in points()])
+    refused("nan; .* rows without any label", mlp(), [(x, -100) for x, _ in points()])
 
 
 def test_a_wrong_rule_is_noticed_behind_a_layer_of_zeros(monkeypatch):

@@ -4,7 +4,9 @@ It also checks that these graphs train in lower precisions, and on a broker.
 """
 
 import json
+import logging
 import pathlib
+import threading
 
 import gradmill
 import handwritten
@@ -251,6 +253,41 @@ def test_convolutions_learn_in_int8_and_have_one_hash(broker):
     assert rounded[-1] < 0.5 * rounded[0]
 
 
+def test_int8_rounds_frozen_convolutions_or_says_that_it_has_no_effect(caplog):
+    model = wide_convnet()
+    model[2].requires_grad_(False)
+    job = gradmill.export(model, stripes(8), loss=classify, out="job")
+    exact = losses(gradmill.train(job, out="exact"))
+    rounded = gradmill.train(job, out="rounded", precision="int8")
+    assert rounded.result["profile"] == "int8/2" and losses(rounded)[0] != exact[0]
+    assert "has no effect" not in caplog.text
+    job.write_text(json.dumps(json.loads(job.read_text()) | {"profile": "int8/1"}))
+    assert losses(gradmill.train(job, out="same")) == exact
+    assert "int8/1 has no effect" in caplog.text
+
+
+def test_an_export_in_int8_names_a_failed_measurement_and_can_be_cancelled_in_one(caplog):
+    how = {"loss": classify, "out": "job", "precision": "int8"}
+    job = gradmill.export(wide_convnet(), stripes(6), batch=8, **how)
+    assert "could not be measured" in caplog.text and "fewer than one batch" in caplog.text
+    before = (job.parent / "model.safetensors").read_bytes()
+    cancel = threading.Event()
+
+    def cancel_late(record):
+        if "parameters in" in record.getMessage():
+            cancel.set()
+        return True
+
+    # The dry run describes the job after it has measured.
+    logging.getLogger("gradmill").addFilter(cancel_late)
+    try:
+        with caplog.at_level("INFO", "gradmill"), pytest.raises(gradmill.Error, match="cancel"):
+            gradmill.export(wide_convnet(), stripes(8), overwrite=True, cancel=cancel, **how)
+    finally:
+        logging.getLogger("gradmill").removeFilter(cancel_late)
+    assert (job.parent / "model.safetensors").read_bytes() == before
+
+
 def test_int8_keeps_the_forward_pass_in_f32_where_it_would_spoil_the_gradient(caplog):
     # The inputs have a large offset, which the bias removes again.
     model = nn.Sequential(nn.Conv2d(40, 40, 3), nn.Flatten())
@@ -262,7 +299,9 @@ def test_int8_keeps_the_forward_pass_in_f32_where_it_would_spoil_the_gradient(ca
     assert "only its backward pass is in int8" in caplog.text
     assert gradmill.dry_run(job, f32_forward=False)["needs_f32_forward"]
     caplog.clear()
-    mixed = losses(gradmill.train(job, out="mixed"))
+    with caplog.at_level("INFO", "gradmill"):
+        mixed = losses(gradmill.train(job, out="mixed"))
+    assert "int8: only the backward pass" in caplog.text
     assert "changes the gradient" not in caplog.text
     exact = losses(gradmill.train(job, out="exact", precision="f32"))
     assert mixed[0] == exact[0] and mixed != exact

@@ -187,3 +187,9 @@ def test_a_refused_config_is_explained_with_keywords(job):
         with pytest.raises(gradmill.InputError) as caught:
             gradmill.dry_run(**job, set={"model.config": config})
         assert advice in caught.value.message
+
+
+def test_the_precision_int8_keeps_the_profile_of_a_job_in_int8(job):
+    assert gradmill.dry_run(**job, precision="int8")["profile"] == "int8/1"
+    gradmill.train(**job, set={"profile": "int8/2"}, out="out")
+    assert gradmill.dry_run("out/job.json", precision="int8")["profile"] == "int8/2"
