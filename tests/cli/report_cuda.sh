@@ -42,7 +42,7 @@ expect 5 'no case ran' selftest --report report.json --only fusions --level plai
 expect 0 'all well' selftest --only bands --device cpu
 expect 5 'FAILS' selftest --only fusions --device cuda:0 --profile tensor24/2
 echo precious >other.json
-expect 4 'other.json exists, and is not a report' selftest --report other.json --only relu
+expect 4 'other.json: exists already, and Gradmill did not write it' selftest --report other.json --only relu
 GM_FAKE_CUDA_FAIL_LAUNCH=5 expect 5 'start-up test cannot be run' selftest --report report.json --only relu
 
 # Tensor cores that fail their start-up test must fail the report, although training would fall back
