@@ -54,7 +54,11 @@ MODELS = {
     "MobileNetV3": Exported("mobilenetv3_large_100", 32, batch_norm="learn"),
 }
 INT8 = {"profile": "int8/2"}
-PRECISIONS = {"f32": {}, "int8": INT8, "int8 with f32_forward": INT8 | {"f32_forward": True}}
+PRECISIONS: dict[str, dict[str, Any]] = {
+    "f32": {},
+    "int8": INT8,
+    "int8 with f32_forward": INT8 | {"f32_forward": True},
+}
 
 
 def cpu_has_bf16() -> bool:
