@@ -382,7 +382,7 @@ static const struct gm_option selftest_options[] = {
     {"--full", NULL, "many more cases: a few minutes", NULL},
     {"--seed", "N", "the random seed for the test cases", "1"},
     {"--only", "NAME",
-     "test only one operation (matmul), one model family (gpt2), fusions or decoding", NULL},
+     "test only one operation (matmul), one model (gpt2, resnet), fusions or decoding", NULL},
     {"--bench", NULL, "also measure and print throughput", NULL},
     {"--threads", "N",
      "the number of CPU threads, within the affinity mask and the cgroup's limits; 0: as many as "

@@ -55,6 +55,8 @@ CASES = {
 EVENTS = {"train": ("esssses", "sess"), "grpo": ("sss", "ss"), "segments": ("s" * 9, "sasssss")}
 # The host memory that docs/internals/memory.md promises for small GPUs, by their size in GB.
 HOST_BYTES_MAX = {4: 7.1e9, 6: 4.7e9}
+# A floor on a shard's kernels shows that whole shards ran. These two jobs have the shortest shards.
+SHORT_SHARDS = {Job("grpo", 12, 8, 1024, model="lfm2"): 4600, Job("grpo", 24, 8, 1024, cards=4): 4700}
 RESULT_TENSORS = 450
 GRAPH_BYTES_MAX = 200 << 20  # the most memory that one program's CUDA graph takes
 
@@ -66,7 +68,7 @@ def cards_check(job, plan, steady):
     assert all(record["plans"] == record["loaded_bytes"] == 0 for record in steady)
     assert sum(record["allocations"] for record in steady) <= RESULT_TENSORS * (job.cards - 1) * (job.shards > job.cards)
     for event in {record["event"] for record in steady} & set("sd"):
-        assert any(record["least_kernels"] > 4900 for record in steady if record["event"] == event)
+        assert any(record["least_kernels"] > SHORT_SHARDS.get(job, 4900) for record in steady if record["event"] == event)
     assert steady[-1]["bytes"] <= min(1.02 * plan["peak_bytes"], plan["limit_bytes"])
     # The host must wait once for a whole pinned block, and not for each of its tensors.
     assert plan["host_bytes"] or min(record["waits"] for record in steady if record["event"] == "s") < 20 * job.shards
@@ -86,7 +88,7 @@ def job_check(program, job):
     for record in steady:
         assert record["plans"] == record["allocations"] == record["loaded_bytes"] == 0, record
     last = steady[-1]
-    assert last["captured"] == 0 and last["launched"] + last["replayed"] > 5000 * job.shards
+    assert last["captured"] == 0 and last["launched"] + last["replayed"] > SHORT_SHARDS.get(job, 5000) * job.shards
     if job.taken_mib or job.node_bytes != Job.node_bytes:
         return
     assert 0.95 * plan["peak_bytes"] <= last["bytes"] <= min(1.02 * plan["peak_bytes"], plan["limit_bytes"])
