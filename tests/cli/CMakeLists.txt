@@ -51,7 +51,7 @@ if(TARGET fake_cuda)
   gm_script_test(NAME cli_report_cuda_faults SCRIPT report_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> faults LABELS all devices)
   gm_script_test(NAME cli_report_cuda_whole SCRIPT report_cuda.sh
-    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> whole LABELS ci_once devices)
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> whole LABELS all devices)
   if(TEST cli_report_cuda_whole) # the report ends after ten minutes, so it needs a core
     set_tests_properties(cli_report_cuda_whole PROPERTIES PROCESSORS 2)
   endif()
