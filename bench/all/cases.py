@@ -111,7 +111,7 @@ class Cases:
 
     def __init__(self, model: str, records: list[dict[str, str]], texts: list[Any]) -> None:
         self.model, self.records, self.texts = model, records, texts
-        self.tokenizer = Tokenizer.from_file(f"{model}/tokenizer.json").compile()
+        self.tokenizer = Tokenizer.from_file(f"{model}/tokenizer.json")
         self.half = "BF16" if cpu_has_bf16() else "F16"
 
     def ids(self, text: str) -> list[int]:

@@ -113,7 +113,7 @@ class Llama:
 
 
 def pairs_encode(folder: Path, records: list[Any]) -> list[dict[str, list[int]]]:
-    tokenizer = Tokenizer.from_file(str(folder / "tokenizer.json")).compile()
+    tokenizer = Tokenizer.from_file(str(folder / "tokenizer.json"))
     end = json.loads((folder / "config.json").read_text())["eos_token_id"]
     samples = []
     for record in records:
