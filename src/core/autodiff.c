@@ -267,3 +267,23 @@ void gm_autodiff(struct gm_builder *builder, gm_value loss, uint32_t wanted_coun
     gm_mem_free(walk.slice_first);
     gm_mem_free(walk.slice_next);
 }
+
+void gm_autodiff_relu_results_read(struct gm_builder *builder)
+{
+    if (gm_builder_status(builder) != GM_OK)
+        return;
+    /* No relu's result has the number 0, since its operand comes before it. */
+    gm_value *results = gm_mem_new(builder->values.count, sizeof *results);
+    if (results == NULL) {
+        gm_builder_fail(builder, GM_NO_MEMORY, "no memory for the results of relu");
+        return;
+    }
+    for (uint32_t n = 0; n < builder->nodes.count; n++) {
+        struct gm_node *node = &gm_builder_nodes(builder)[n];
+        if (node->op == GM_OP_RELU)
+            results[node->inputs[0]] = node->output_first;
+        else if (node->op == GM_OP_RELU_GRAD && results[node->inputs[0]] != 0)
+            node->inputs[0] = results[node->inputs[0]];
+    }
+    gm_mem_free(results);
+}

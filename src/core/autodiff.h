@@ -19,6 +19,10 @@
 void gm_autodiff(struct gm_builder *builder, gm_value loss, uint32_t wanted_count,
                  const gm_value *wanted, gm_value *gradients);
 
+/* Lets the gradient of each relu read its result instead of its operand, which then need not be
+   kept. Both are positive in the same places, so the bits stay, but the program is another. */
+void gm_autodiff_relu_results_read(struct gm_builder *builder);
+
 /* What a rule sees: the node, and the gradient of each of its outputs. It answers every input that
    is wanted with a value of the input's shape, or fails; answers that are not wanted are ignored.
  */

@@ -162,12 +162,21 @@ def test_a_profile_that_changes_the_models_own_products_much_is_warned_of():
 
 
 def test_a_stored_export_trains_to_its_hash():
-    for name in ("graph1", "graph2", "graph-int8"):
+    for name in ("graph1", "graph2", "graph3"):
         with tarfile.open(HERE.parents[1] / f"stored/{name}.txz") as archive:
             os.mkdir(name)
             for member in filter(tarfile.TarInfo.isfile, archive):
                 Path(member.name).write_bytes(archive.extractfile(member).read())
         assert train(name, f"stored-{name}")["params"] == Path(name, "params.txt").read_text().strip()
+
+    # Version 3 keeps one value of a relu where version 2 keeps two.
+    def peak_bytes():
+        return json.loads(run("train", "graph3/job.json", "--dry-run", "--json")[0])["peak_bytes"]
+
+    graph, less = Path("graph3/graph.json"), peak_bytes()
+    graph.write_text(json.dumps(json.loads(graph.read_text()) | {"version": 2}))
+    assert train("graph3", "as-version-2")["params"] == Path("graph3/params.txt").read_text().strip()
+    assert peak_bytes() > less
 
 
 def test_a_job_in_less_memory_or_in_two_runs_has_the_same_hash():

@@ -53,7 +53,7 @@ class Document:
         renamed = {new: old.name for old, new in self._names.items() if old.name not in ("", new)}
         self.graph: Record = {
             "model_type": "gradmill-graph",
-            "version": 2,
+            "version": 3,
             **{op: [self._tensor(node) for node in self._sources[op]] for op in _TENSORS},
             **{array: dtype for array, (dtype, _) in self.arrays.items()},
             "fields": [[f"field.{at}", a, node.shape[1:]] for at, (a, node) in enumerate(fields)],

@@ -41,6 +41,7 @@ struct gm_exported_part {
 /* The graph numbers its values in this order: tensors, fields, nodes. */
 struct gm_exported {
     json_t *root; /* This document owns the strings and the JSON lists below. */
+    uint64_t version;
     const json_t *nodes, *notes;
     const char *source;
     struct gm_exported_part training, evaluation;

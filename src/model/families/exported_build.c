@@ -407,6 +407,8 @@ static void gradients_add(struct build *b, gm_value loss, const gm_value *params
     if (loss == GM_VALUE_NONE)
         return;
     gm_autodiff(b->builder, loss, graph->trained_count, params, gradients);
+    if (graph->version >= 3) /* The jobs of older graphs keep their programs. */
+        gm_autodiff_relu_results_read(b->builder);
     for (size_t i = 0; i < json_array_size(graph->statistics); i++) {
         const json_t *pair = json_array_get(graph->statistics, i);
         const uint64_t tensor = entry_get(pair, 0);

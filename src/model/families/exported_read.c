@@ -9,7 +9,7 @@
 #include "model/families/family.h"
 #include "model/hf_fields.h"
 
-enum { VERSION = 2, NOTES_MAX = 32, VALUES_MAX = 1 << 16, SAMPLES_MAX = 1 << 30 };
+enum { VERSION = 3, NOTES_MAX = 32, VALUES_MAX = 1 << 16, SAMPLES_MAX = 1 << 30 };
 static const uint64_t WIDTH_MAX = UINT32_MAX;
 
 /* A model's tensors may not have these names, which programs use for their other inputs and
@@ -281,6 +281,7 @@ static enum gm_status exported_parse(const struct gm_json *doc, bool dropout_off
     struct parts parts;
     GM_TRY(parts_read(doc, &parts, err));
     *graph = (struct gm_exported){.root = json_incref(doc->root),
+                                  .version = parts.version,
                                   .nodes = parts.nodes,
                                   .notes = parts.notes,
                                   .source = parts.source,

@@ -291,9 +291,9 @@ static enum gm_status exported_check(struct gm_job *job, const struct gm_exporte
                             "site runs one record at a time");
     /* With frozen weights, a job may name int8/1. That is also what the precision means for a graph
        of version 1, whose jobs keep their hashes. */
-    const bool keeps_int8_1 = graph->frozen.param_count > graph->constant_count &&
-                              (json_integer_value(json_object_get(graph->root, "version")) == 1 ||
-                               json_object_get(job->doc->root, "precision") == NULL);
+    const bool keeps_int8_1 =
+        graph->frozen.param_count > graph->constant_count &&
+        (graph->version == 1 || json_object_get(job->doc->root, "precision") == NULL);
     return keeps_int8_1 ? GM_OK : gm_job_int8_choose(job, err);
 }
 

@@ -5,6 +5,7 @@
 #include "backend/registry.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/memory.h"
 #include "model/families/exported.h"
 #include "train/local/exported_run.h"
 
@@ -107,7 +108,9 @@ static enum gm_status gradient_errors_on_cpu(const struct gm_composed *composed,
     const struct gm_device_options options = {.thread_count = composed->job->source.thread_count};
     struct gm_exported_run run = {.program = program};
     struct gm_device *device = NULL;
-    float *values = gm_mem_new(2, gm_model_size_bytes(composed->model));
+    /* An allocator could keep this memory throughout the training that follows. */
+    const size_t values_bytes = 2 * gm_model_size_bytes(composed->model);
+    float *values = gm_pages_new(values_bytes);
     enum gm_status status = values != NULL ? gm_device_open("cpu", &options, &device, err)
                                            : gm_error_no_memory_for(err, "comparing gradients");
     if (status == GM_OK)
@@ -117,7 +120,8 @@ static enum gm_status gradient_errors_on_cpu(const struct gm_composed *composed,
     gm_exported_run_fini(&run);
     if (device != NULL)
         device->ops->close(device);
-    gm_mem_free(values);
+    if (values != NULL)
+        gm_pages_free(values, values_bytes);
     return status == GM_OK ? GM_OK
                            : gm_error_at(err, status, "comparing gradients with those in f32");
 }
