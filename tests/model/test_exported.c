@@ -54,7 +54,7 @@ Test(exported, what_is_wrong_with_a_graph_is_named)
         enum gm_status status;
         const char *text;
     } cases[] = {
-        {"{'version': 3, 'more': 1}", GM_UNSUPPORTED, "update gradmill"},
+        {"{'version': 4, 'more': 1}", GM_UNSUPPORTED, "update gradmill"},
         {"{'more': 1}", GM_INVALID, "more: unknown field"},
         {"{'parameters': []}", GM_INVALID, "parameters: expected a list of 1 to 1800"},
         {"{'frozen': [['w', [4, 4]]]}", GM_INVALID, "frozen[0]: the name \"w\" is taken"},
