@@ -79,7 +79,7 @@ case $1 in
     # path may lack the needed layers.
     clang-tidy)
         over "$(sources "$2")" clang-tidy-22 -p "$2" --quiet \
-            --extra-arg="-idirafter$PWD/src" --extra-arg="-idirafter$PWD/tests"
+            --extra-arg="-idirafter$PWD/src" --extra-arg="-idirafter$PWD/tests" --extra-arg="-idirafter$PWD"
         ;;
     shellcheck) over "$(of '[.]sh$' '[/ ](ba|da)?sh' | changed_if_few .shellcheckrc)" shellcheck -x ;;
     ruff) over "$(of '[.]py$' python)" $tools/ruff check --quiet --line-length 100 --cache-dir build-lint/ruff ;;

@@ -4,6 +4,7 @@
    shared lines. Partial sums are kept in C between passes. */
 #include "backends/cpu/int8.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "backends/cpu/gemm/gemm_level.h"
@@ -293,6 +294,7 @@ static void item_run(void *ctx, size_t index, size_t thread_index)
 {
     const struct job *job = ctx;
     const struct gm_gemm *gemm = job->gemm;
+    assert(job->block_count > 0);
     const struct part own = part_of(job->own_lines, job->own_parts, index / job->shared_parts);
     const struct part shared =
         part_of(job->shared_lines, job->shared_parts, index % job->shared_parts);

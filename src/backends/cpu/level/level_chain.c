@@ -237,7 +237,7 @@ static gm_value last_operand(const struct gm_node *node)
 static struct place place_of(struct chain *chain, const struct gm_cpu_call *call, gm_value value,
                              void *memory)
 {
-    for (uint32_t i = 0; i < call->group_count; i++) {
+    for (uint32_t i = 0; call->group != NULL && i < call->group_count; i++) {
         if (call->group[i].output_first == value && (call->group_unstored >> i & 1) != 0)
             return (struct place){NULL, i};
     }
@@ -270,9 +270,8 @@ static void broadcast_set(struct stage *stage, const struct gm_node *node,
         const size_t width = narrow ? 1 : gm_tensor_cols(&values[node->output_first]);
         stage->op = node->op == GM_OP_COMBINE ? HOW[attrs[GM_BROADCAST_HOW]] : node->op;
         stage->outcomes = node->op == GM_OP_COMPARE ? (uint32_t)attrs[GM_BROADCAST_HOW] : 0;
-        stage->v = (struct broadcast){
-            v, attrs[GM_BROADCAST_COUNT], attrs[GM_BROADCAST_INNER],
-            gm_tensor_count(&values[node->inputs[node->input_count - 1]]) / width, narrow};
+        stage->v = (struct broadcast){v, attrs[GM_BROADCAST_COUNT], attrs[GM_BROADCAST_INNER],
+                                      gm_tensor_count(&values[last_operand(node)]) / width, narrow};
     }
 }
 

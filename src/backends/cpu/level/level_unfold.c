@@ -142,11 +142,11 @@ static void rows_unfold(const void *ctx, float *target, size_t stride, size_t fi
     }
 }
 
-/* For the weights' gradient, the positions are the terms. */
-static void columns_unfold(const void *ctx, float *target, size_t stride, size_t first,
-                           size_t columns, size_t k, size_t terms)
+/* The weights' gradient multiplies the transpose of the unfolded image. */
+static void columns_unfold(const void *ctx, float *target, size_t stride, size_t k, size_t terms,
+                           size_t first, size_t rows)
 {
-    rows_unfold(ctx, target, stride, k, terms, first, columns);
+    rows_unfold(ctx, target, stride, first, rows, k, terms);
 }
 
 /* For the gradient of x, a term is a tap and an output channel. */
