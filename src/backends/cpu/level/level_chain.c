@@ -349,7 +349,8 @@ void GM_LEVEL(gm_cpu_chain_run)(const struct gm_cpu_call *call)
     if (call->group == NULL)
         stage_add(&chain, call, call->node, call->in[0], call->in[call->node->input_count - 1],
                   call->out[0]);
-    for (const struct gm_node *node = call->group; chain.stage_count < call->group_count; node++)
+    for (const struct gm_node *node = call->group;
+         node != NULL && chain.stage_count < call->group_count; node++)
         stage_add(&chain, call, node,
                   call->pointers[node->input_count > 0 ? node->inputs[0] : node->output_first],
                   call->pointers[last_operand(node)], call->pointers[node->output_first]);
