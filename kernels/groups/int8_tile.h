@@ -15,18 +15,22 @@
 #define GM_I8_STEP  (GM_I8_ROWS * GM_I8_ITEMS)
 #define GM_I8_LOCAL (2 * GM_I8_STEP)
 
-/* Row or column `at` of a quantized operand, which has `count` of them. */
+/* A row or column of a quantized operand, which has `count` of them. Its pointers make it the
+   operand's line 0, which saves the registers that Intel's GPUs lack. */
 struct gm_i8_line {
-    GM_GLOBAL const gm_u32 *x;
-    gm_u32 indirect, count, blocks, at;
+    GM_GLOBAL const gm_u32 *codes, *scales;
+    gm_u32 indirect, count, blocks;
 };
 
 /* An index past the end is clamped, and the results computed from it are never stored. */
 GM_FN struct gm_i8_line gm_i8_line_locate(GM_GLOBAL const gm_u32 *x, gm_u32 indirect, gm_u32 count,
                                           gm_u32 words, gm_u32 at)
 {
-    const struct gm_i8_line out = {x, indirect, count, words / GM_INT8_WORDS,
-                                   at < count ? at : count - 1};
+    const gm_u32 blocks = words / GM_INT8_WORDS;
+    const gm_u64 line = at < count ? at : count - 1;
+    const struct gm_i8_line out = {x + (indirect ? 0 : line * words),
+                                   x + (indirect ? 0 : gm_int8_scales_at(count, blocks, 0)) + line,
+                                   indirect, count, blocks};
     return out;
 }
 
@@ -40,13 +44,12 @@ GM_FN void gm_i8_fetch(gm_u32 next[GM_I8_ROWS], const struct gm_i8_line *line, g
 {
     const gm_u32 block = word / GM_INT8_WORDS;
     GM_GLOBAL const gm_u32 *codes =
-        line->x + word % GM_INT8_WORDS +
-        gm_int8_codes_at(line->x, line->indirect, line->count, line->blocks, line->at, block);
+        line->codes + word % GM_INT8_WORDS +
+        gm_int8_codes_at(line->scales, line->indirect, line->count, line->blocks, 0, block);
     GM_UNROLL
     for (gm_u32 i = 0; i < (dots ? 4 : 1); i++)
         gm_i8_vector_unpack(next + 4 * i, ((GM_GLOBAL const gm_u4 *)codes)[i]);
-    next[16] =
-        gm_int8_scale_bits(line->x, line->indirect, line->count, line->blocks, line->at, block);
+    next[16] = line->scales[(gm_u64)block * line->count];
 }
 
 GM_FN void gm_i8_store(GM_LOCAL_MEM gm_u32 *step, const gm_u32 next[GM_I8_ROWS], const gm_u32 dots)

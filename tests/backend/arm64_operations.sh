@@ -36,7 +36,7 @@ for level in scalar neon; do
 done
 # shellcheck disable=SC2086
 "$compiler" $flags -march=armv8.2-a+dotprod -DGM_CPU_LEVEL=sdot -c $cpu/int8_kernels.c -o "$work/sdot-int8_kernels.o"
-sources="$cpu/int8.c $cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm/gemm.c $cpu/gemm/gemm_areas.c $cpu/gemm/gemm_own.c $cpu/gemm/gemm_thin.c $cpu/gemm/gemm_panels.c $cpu/gemm/gemm_levels.c
+sources="$cpu/int8.c $cpu/int8_conv.c $cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm/gemm.c $cpu/gemm/gemm_areas.c $cpu/gemm/gemm_own.c $cpu/gemm/gemm_thin.c $cpu/gemm/gemm_panels.c $cpu/gemm/gemm_levels.c
          $cpu/gemm/gemm_micro_neon.c $cpu/gemm/gemm_micro_scalar.c $cpu/gemm/gemm_pack.c $cpu/launch.c
          $cpu/level/levels.c $cpu/memory.c $cpu/prepared.c $cpu/selftest.c $cpu/trace.c
          src/backend/exec.c src/backend/fusion.c $work/registry.c src/backend/lower/*.c src/backend/select.c src/backend/share.c
