@@ -1,4 +1,5 @@
-/* Convolutions with the channels last in f32 (window_product.h). An item computes 8 by 8. */
+/* Convolutions with the channels last in f32 (window_product.h). An item computes 8 by 4,
+   since 8 by 8 would not fit in the registers of Intel's GPUs. */
 #ifndef GM_KERNELS_GROUPS_WINDOW_TILES_CL
 #define GM_KERNELS_GROUPS_WINDOW_TILES_CL
 
@@ -24,9 +25,9 @@ GM_FN void gm_wp_close(gm_f4 sum, GM_LOCAL_MEM const struct gm_wp *p, gm_u32 row
 #undef GM_TILE_CLOSE
 #define GM_TILE_NAME(word) gm_wp_tile_##word
 #define GM_TILE_WARPS_M    4
-#define GM_TILE_WARPS_N    1
+#define GM_TILE_WARPS_N    2
 #define GM_TILE_ROWS4      2
-#define GM_TILE_COLS4      2
+#define GM_TILE_COLS4      1
 #define GM_TILE_K          16
 #define GM_TILE_OUT        GM_LOCAL_MEM const struct gm_wp *
 #define GM_TILE_CLOSE      gm_wp_close
@@ -51,7 +52,7 @@ GM_FN void gm_wp_tile_fetch(GM_LOCAL_MEM const struct gm_wp *p,
     }
 }
 
-GM_GROUP_KERNEL(128) void gm_k_window_tiles(GM_WP_PARAMS)
+GM_GROUP_KERNEL(256) void gm_k_window_tiles(GM_WP_PARAMS)
 {
     GM_LOCAL GM_ALIGNED16 float tiles[GM_TILE_LOCAL_SIZE];
     GM_LOCAL struct gm_wp_index terms[GM_TILE_K];
