@@ -27,7 +27,7 @@ train_alone job
 # $proof.
 convolution_proven() {
     for proof in "$dir"/broker/fraud/*.fraud; do
-        "$gradmill" verify "$proof" 2>&1 | grep -q '(conv2d' && return 0
+        "$gradmill" verify "$proof" 2>&1 | grep -Eq '\(conv(2d|_grad|\))' && return 0
     done
     return 1
 }
