@@ -36,44 +36,6 @@ enum gm_status gm_job_programs_visit(const struct gm_recipe_programs *programs,
     return GM_OK;
 }
 
-/* Walks the reduction tree below task `id`, and records in `most` how many results wait at each
-   task. `count` results are already waiting when the work on `id` begins. */
-static void waiting_results_count(const struct gm_recipe *recipe, struct gm_task_id id,
-                                  uint32_t count, struct gm_results_waiting *most)
-{
-    const struct gm_graph_span span =
-        id.kind == GM_TASK_GRADIENT ? (struct gm_graph_span){0} : gm_graph_operands(recipe, id);
-    if (id.kind != GM_TASK_UPDATE && count > most->beside[span.count])
-        most->beside[span.count] = count;
-    for (uint32_t k = 0; k < span.count; k++)
-        waiting_results_count(recipe, gm_graph_result(recipe, 0, span.level, span.first + k),
-                              count + k, most);
-}
-
-struct gm_results_waiting gm_job_waiting_results_max(const struct gm_recipe *recipe)
-{
-    struct gm_results_waiting most = {{0}};
-    waiting_results_count(recipe, (struct gm_task_id){.kind = GM_TASK_UPDATE}, 0, &most);
-    return most;
-}
-
-uint64_t gm_step_resident_bytes(const struct gm_results_waiting *waiting, enum gm_task_kind kind,
-                                uint32_t operands, uint64_t state_bytes, uint64_t result_bytes)
-{
-    if (kind == GM_TASK_GRADIENT || kind == GM_TASK_REDUCE)
-        return state_bytes + waiting->beside[kind == GM_TASK_REDUCE ? operands : 0] * result_bytes;
-    return kind == GM_TASK_EVALUATE ? state_bytes : 0;
-}
-
-uint64_t gm_job_frozen_bytes(const struct gm_recipe *recipe,
-                             const struct gm_recipe_programs *programs)
-{
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < recipe->frozen_count; i++)
-        bytes += gm_tensor_size_bytes(&programs->gradient->inputs[recipe->param_count + i].desc);
-    return bytes;
-}
-
 /* Returns the size of the program's outputs as uploaded blobs, including the padding of their
    tiles. */
 static uint64_t upload_bytes(const struct gm_program *program)
@@ -152,26 +114,6 @@ enum gm_status gm_job_sizes_make(const struct gm_recipe *recipe,
     GM_TRY(gm_job_programs_visit(programs, job_sizes_include_program, out, err));
     job_sizes_include_gradients(recipe, programs, out);
     out->audit_flops = out->flops[recipe->fed ? GM_TASK_EVALUATE : GM_TASK_GRADIENT];
-    return GM_OK;
-}
-
-enum gm_status gm_job_largest_gradient(const struct gm_recipe *recipe,
-                                       const struct gm_recipe_programs *programs,
-                                       const struct gm_program **out, struct gm_error *err)
-{
-    struct gm_task_memory most = {0}, memory;
-    *out = programs->gradient;
-    if (recipe->class_count > 0)
-        GM_TRY(gm_task_memory_estimate_plain(*out, &most, err));
-    for (uint32_t i = 0; i < recipe->class_count; i++) {
-        if (!gm_length_class_trains(&recipe->classes[i]))
-            continue;
-        GM_TRY(gm_task_memory_estimate_plain(programs->classes[i], &memory, err));
-        if (memory.plain_bytes > most.plain_bytes) {
-            most = memory;
-            *out = programs->classes[i];
-        }
-    }
     return GM_OK;
 }
 

@@ -8,21 +8,6 @@
 
 enum { GM_TASK_KINDS = GM_TASK_PACK + 1 };
 
-/* Counts the most partial gradients that wait in memory on a device which runs a whole step. Entry
-   0 is the count during a gradient task, and entry k the count during a reduction of k operands. */
-struct gm_results_waiting {
-    uint32_t beside[GM_RECIPE_FANIN + 1];
-};
-struct gm_results_waiting gm_job_waiting_results_max(const struct gm_recipe *recipe);
-/* Returns the memory that a device which runs whole steps holds in addition to a task's own.
-   `operands` matters only for a reduction. `state_bytes` is the training state that the task does
-   not read itself. */
-uint64_t gm_step_resident_bytes(const struct gm_results_waiting *waiting, enum gm_task_kind kind,
-                                uint32_t operands, uint64_t state_bytes, uint64_t result_bytes);
-/* Returns the size of the frozen base model, in the types that its weights are stored in. */
-uint64_t gm_job_frozen_bytes(const struct gm_recipe *recipe,
-                             const struct gm_recipe_programs *programs);
-
 struct gm_job_sizes {
     /* These arrays are indexed by task kind, and describe the kind's largest program. In a DiLoCo
        job, GRADIENT is a shard of an inner step, UPDATE the outer step, and PACK the programs that
@@ -63,13 +48,5 @@ typedef enum gm_status gm_job_program_visit(void *ctx, enum gm_task_kind kind,
 enum gm_status gm_job_programs_visit(const struct gm_recipe_programs *programs,
                                      gm_job_program_visit *visit, void *ctx,
                                      struct gm_error *err) GM_MUST_USE;
-
-/* Finds the gradient program that needs the most memory without recomputation, among the recipe's
-   own and its variants for other sequence lengths. Memory planning is slow, so only that program is
-   planned. */
-enum gm_status gm_job_largest_gradient(const struct gm_recipe *recipe,
-                                       const struct gm_recipe_programs *programs,
-                                       const struct gm_program **out,
-                                       struct gm_error *err) GM_MUST_USE;
 
 #endif

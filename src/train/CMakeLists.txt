@@ -12,6 +12,6 @@ gm_library(NAME gm_train FOLDER train
     result/file_hash.c result/model_card.c result/result_files.c result/result_finish.c result/result_rounding.c
     result/provenance.c result/provenance_files.c result/provenance_inputs.c result/result_job.c result/run_facts.c
     result/result_modelfile.c result/result_prompting.c result/result_sentencepiece.c result/result_weights.c
-  DEPENDS gm_base gm_trust gm_backend gm_model gm_data gm_rollout gm_job gm_rules gm_executor)
+  DEPENDS gm_base gm_trust gm_backend gm_model gm_data gm_rollout gm_job gm_executor)
 target_link_libraries(gm_train PUBLIC gm_registry)
 set_source_files_properties(generate/sampler.c PROPERTIES COMPILE_OPTIONS "-O3")

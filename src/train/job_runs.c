@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "job/diloco.h"
 #include "job/evaluation.h"
-#include "rules/sizes.h"
+#include "job/memory.h"
 
 static struct gm_job_run job_run_make(const struct gm_program *program, enum gm_profile profile,
                                       uint64_t beside_bytes)
