@@ -114,7 +114,7 @@ elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")
 endif()
 
 # gm_per_level(variable NAME prefix LEVELS levels... SOURCES files... DEPENDS libs...) compiles the files once for
-# each level (src/backend/cpu_level.h), and lists the objects in the variable.
+# each level (src/backends/common/cpu_level.h), and lists the objects in the variable.
 function(gm_per_level variable)
   cmake_parse_arguments(A "" "NAME" "LEVELS;SOURCES;DEPENDS" ${ARGN})
   set(flags_avx2 ${GM_AVX2_FLAGS})

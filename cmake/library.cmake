@@ -2,7 +2,7 @@
 # docs/adr/0012-library-and-wheel.md.
 set(exports ${PROJECT_SOURCE_DIR}/packaging/libgradmill.map)
 
-# src/call defines the public functions of contexts and records.
+# src/features/call defines the public functions of contexts and records.
 add_library(gradmill_shared SHARED $<TARGET_OBJECTS:gm_api> $<TARGET_OBJECTS:gm_call>)
 target_link_libraries(gradmill_shared PRIVATE gm_api)
 target_include_directories(gradmill_shared INTERFACE

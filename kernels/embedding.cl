@@ -1,6 +1,6 @@
 /* Rows of a table by index, and the gradient: a product with a one-hot left operand by the dot
    rule over samples, of which only the terms that are there are computed. Indices are in range:
-   the device refuses others before it runs (backend/lower/lower.h). */
+   the device refuses others before it runs (backends/common/lower/lower.h). */
 #ifndef GM_KERNELS_EMBEDDING_CL
 #define GM_KERNELS_EMBEDDING_CL
 

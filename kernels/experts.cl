@@ -1,6 +1,6 @@
 /* Kernels for mixtures of experts: routing each row to its experts, the matmuls with them, and the
    weighted sum of the results. Expert indices are in range, because the device checks them before a
-   launch (backend/lower/lower.h). */
+   launch (backends/common/lower/lower.h). */
 #ifndef GM_KERNELS_EXPERTS_CL
 #define GM_KERNELS_EXPERTS_CL
 

@@ -19,7 +19,7 @@ if(GM_HAS_LLD)
   set(CMAKE_LINKER_TYPE LLD)
 endif()
 
-# One folder per layer. gm_test_kit carries tests/gm_test.h: Criterion, or a plain runner under TSan.
+# The folders follow those of src/. gm_test_kit carries tests/gm_test.h: Criterion, or a plain runner under TSan.
 add_library(gm_test_kit INTERFACE)
 target_include_directories(gm_test_kit INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
 if(GM_SANITIZE MATCHES "thread")
@@ -33,10 +33,12 @@ else()
 endif()
 
 # A test belongs to its folder's part of `./run check --all`, unless one of its labels names another part.
-set(folders_devices base kernels core backend opencl cuda bench hw)
-set(folders_peers hub text model data rollout python contracts)
-set(folders_market trust tlog s3 settlement proof attacks pricing job segment rules federated wire limits worker broker
-  market e2e ssh service)
+set(folders_devices foundations/base kernels foundations/tensors backends/common backends/opencl backends/cuda bench
+  training/hw)
+set(folders_peers foundations/hub foundations/text training/model training/data training/rollout python contracts)
+set(folders_market foundations/trust foundations/tlog foundations/s3 foundations/settlement verification/proof
+  verification/attacks verification/pricing training/job verification/segment verification/rules roles/federated
+  networking/wire roles/limits roles/worker roles/broker roles/market e2e ssh features/service)
 set(folders_toolchains toolchains)
 set(folders_release api cli own library fuzz guides tree)
 foreach(GM_TEST_PART ${GM_TEST_PARTS})

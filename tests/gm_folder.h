@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/file.h"
+#include "foundations/base/file.h"
 
 enum { GM_FOLDER_PATH_SIZE = 512 };
 

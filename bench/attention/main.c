@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "backend/registry.h"
-#include "conformance/case_make.h"
+#include "backends/registry.h"
+#include "training/conformance/case_make.h"
 
 enum { HEADS = 4, KV_HEADS = 2, HEAD_DIM = 128, ROUNDS = 5 };
 

@@ -12,12 +12,12 @@
 #include <string.h>
 #include <time.h>
 
-#include "../../tests/proof/scene.h"
-#include "backend/registry.h"
-#include "base/mem.h"
-#include "base/os/clock.h"
-#include "conformance/host_run.h"
-#include "proof/answer/answer.h"
+#include "../../tests/verification/proof/scene.h"
+#include "backends/registry.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/clock.h"
+#include "training/conformance/host_run.h"
+#include "verification/proof/answer/answer.h"
 
 struct bench {
     uint64_t batch, seq, draws, samples;

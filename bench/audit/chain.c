@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "../../tests/proof/scene.h"
-#include "backend/registry.h"
-#include "base/mem.h"
-#include "proof/capacity/capacity.h"
+#include "../../tests/verification/proof/scene.h"
+#include "backends/registry.h"
+#include "foundations/base/mem.h"
+#include "verification/proof/capacity/capacity.h"
 
 static void must(enum gm_status status, const struct gm_error *err)
 {

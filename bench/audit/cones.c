@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "conformance/draw.h"
-#include "conformance/training.h"
-#include "proof/cone/cone.h"
+#include "training/conformance/draw.h"
+#include "training/conformance/training.h"
+#include "verification/proof/cone/cone.h"
 
 enum { KINDS_MAX = 256, SAMPLES = 16 };
 

@@ -12,12 +12,12 @@
 #include <string.h>
 #include <time.h>
 
-#include "../../tests/proof/scene.h"
-#include "base/file.h"
-#include "base/mem.h"
-#include "proof/answer/answer.h"
-#include "proof/audit/audit_limit.h"
-#include "proof/audit/audit_trail.h"
+#include "../../tests/verification/proof/scene.h"
+#include "foundations/base/file.h"
+#include "foundations/base/mem.h"
+#include "verification/proof/answer/answer.h"
+#include "verification/proof/audit/audit_limit.h"
+#include "verification/proof/audit/audit_trail.h"
 
 enum { CONFIG_BYTES_MAX = 1 << 20, MIB = 1 << 20, CHECKS_MAX = 3, PLACES = 32 };
 

@@ -13,12 +13,12 @@
 #include <string.h>
 #include <time.h>
 
-#include "backend/exec.h"
-#include "backend/registry.h"
-#include "base/mem.h"
-#include "base/text.h"
-#include "conformance/training.h"
-#include "core/commit.h"
+#include "backends/common/exec.h"
+#include "backends/registry.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/text.h"
+#include "foundations/tensors/commit.h"
+#include "training/conformance/training.h"
 
 enum { ROUNDS_MAX = 99 };
 

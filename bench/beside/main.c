@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
+#include "foundations/base/text.h"
 #include "table.h"
 
 enum { PRODUCTS_MAX = 32, ARGUMENTS_MAX = 2 };

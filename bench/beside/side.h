@@ -2,7 +2,7 @@
 #ifndef GM_BENCH_BESIDE_SIDE_H
 #define GM_BENCH_BESIDE_SIDE_H
 
-#include "backend/backend.h"
+#include "backends/common/backend.h"
 
 /* y (m, n) = a . b, row-major; a transposed operand lies as (k, m) or (n, k). */
 struct product {

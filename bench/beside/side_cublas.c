@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 #include "side.h"
 
 enum { CUBLAS_OP_N, CUBLAS_OP_T };

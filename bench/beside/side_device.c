@@ -1,10 +1,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "backend/exec.h"
-#include "backend/registry.h"
-#include "backend/select.h"
-#include "base/mem.h"
+#include "backends/common/exec.h"
+#include "backends/common/select.h"
+#include "backends/registry.h"
+#include "foundations/base/mem.h"
 #include "side.h"
 
 struct device_side {

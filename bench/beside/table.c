@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
-#include "base/os/clock.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/clock.h"
 
 static int compare_doubles(const void *a, const void *b)
 {

@@ -10,9 +10,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "backend/registry.h"
-#include "conformance/draw.h"
-#include "conformance/host_run.h"
+#include "backends/registry.h"
+#include "training/conformance/draw.h"
+#include "training/conformance/host_run.h"
 
 enum { SHORT = 2, LONG = 22, ROUNDS = 5 };
 

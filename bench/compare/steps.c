@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "backend/registry.h"
-#include "base/os/clock.h"
-#include "base/text.h"
-#include "hw/train_step.h"
+#include "backends/registry.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/base/text.h"
+#include "training/hw/train_step.h"
 
 static enum gm_status timed(struct gm_train_step *step, enum gm_train_part part, double *seconds,
                             struct gm_error *err)

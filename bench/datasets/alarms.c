@@ -6,9 +6,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/scratch.h"
-#include "base/text.h"
-#include "data/held_out.h"
+#include "foundations/base/scratch.h"
+#include "foundations/base/text.h"
+#include "training/data/held_out.h"
 
 enum { SEQ = 128 };
 

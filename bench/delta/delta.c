@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "backend/registry.h"
-#include "conformance/case_make.h"
+#include "backends/registry.h"
+#include "training/conformance/case_make.h"
 
 enum { HEADS = 32, KEY_HEADS = 16, DIM = 128, CHUNK = 64, ROUNDS = 3 };
 

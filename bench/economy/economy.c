@@ -15,10 +15,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/draw.h"
-#include "broker/billing/stake.h"
-#include "broker/billing/terms.h"
-#include "broker/state/escrow.h"
+#include "foundations/base/draw.h"
+#include "roles/broker/billing/stake.h"
+#include "roles/broker/billing/terms.h"
+#include "roles/broker/state/escrow.h"
 
 enum {
     PROVIDERS = 200,

@@ -8,15 +8,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../tests/cuda/traffic.h"
-#include "backend/transfers.h"
-#include "base/mem.h"
-#include "core/profile.h"
-#include "hw/shape.h"
-#include "model/programs/train_programs.h"
-#include "rollout/cache_rows.h"
-#include "rollout/decode_program.h"
-#include "rules/speed.h"
+#include "../../tests/backends/cuda/traffic.h"
+#include "backends/common/transfers.h"
+#include "foundations/base/mem.h"
+#include "foundations/tensors/profile.h"
+#include "training/hw/shape.h"
+#include "training/model/programs/train_programs.h"
+#include "training/rollout/cache_rows.h"
+#include "training/rollout/decode_program.h"
+#include "verification/rules/speed.h"
 
 static void launch_print(const struct traffic_launch *launch)
 {

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
-#include "job/feed.h"
-#include "rollout/prompt_rows.h"
-#include "train/compose/compose_classes.h"
-#include "train/compose/compose_prompts.h"
+#include "foundations/base/mem.h"
+#include "training/job/feed.h"
+#include "training/rollout/prompt_rows.h"
+#include "training/trainer/compose/compose_classes.h"
+#include "training/trainer/compose/compose_prompts.h"
 
 struct step {
     struct gm_rollouts rollouts;

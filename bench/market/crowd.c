@@ -15,10 +15,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/os/clock.h"
-#include "trust/random.h"
-#include "trust/token/token_lease.h"
-#include "wire/client.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/trust/random.h"
+#include "foundations/trust/token/token_lease.h"
+#include "networking/wire/client.h"
 
 enum {
     TIMES_MAX = 1 << 20,

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "broker/server/state.h"
-#include "broker/state/table.h"
+#include "foundations/base/mem.h"
+#include "roles/broker/server/state.h"
+#include "roles/broker/state/table.h"
 
 enum { JOBS = 1000, STATES = 5, ROOTS = 1344, SWEEPS = 10 };
 

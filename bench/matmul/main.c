@@ -12,9 +12,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
-#include "base/os/memory.h"
-#include "base/text.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/memory.h"
+#include "foundations/base/text.h"
 #include "measure.h"
 
 struct options {

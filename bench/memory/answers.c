@@ -6,10 +6,10 @@
 #include <sys/resource.h>
 #include <time.h>
 
-#include "../../tests/backend/shapes.h"
-#include "backend/tap.h"
-#include "proof/answer/answer.h"
-#include "proof/answer/answer_open.h"
+#include "../../tests/backends/common/shapes.h"
+#include "backends/common/tap.h"
+#include "verification/proof/answer/answer.h"
+#include "verification/proof/answer/answer_open.h"
 
 enum { DRAWS = 3, SAMPLES = 8, PIECE_BYTES = 1 << 20, BAND_BYTES_MAX = 16 << 20 };
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "../../tests/backend/shapes.h"
-#include "core/plan.h"
+#include "../../tests/backends/common/shapes.h"
+#include "foundations/tensors/plan.h"
 
 static const double GB = 1e9;
 

@@ -14,13 +14,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backend/registry.h"
-#include "base/file.h"
-#include "base/mem.h"
-#include "federated/dataset/dataset.h"
-#include "federated/privacy/budget_log.h"
-#include "federated/site.h"
-#include "train/compose/compose.h"
+#include "backends/registry.h"
+#include "foundations/base/file.h"
+#include "foundations/base/mem.h"
+#include "roles/federated/dataset/dataset.h"
+#include "roles/federated/privacy/budget_log.h"
+#include "roles/federated/site.h"
+#include "training/trainer/compose/compose.h"
 
 enum { SITES_MAX = 64 };
 static const float LIE = -100;

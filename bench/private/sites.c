@@ -15,15 +15,15 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/mem.h"
-#include "base/os/clock.h"
-#include "executor/executor.h"
-#include "job/card.h"
-#include "transfer/transfer.h"
-#include "trust/blake3/blake3.h"
-#include "trust/random.h"
-#include "trust/token/attestation.h"
-#include "trust/token/token_lease.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/trust/blake3/blake3.h"
+#include "foundations/trust/random.h"
+#include "foundations/trust/token/attestation.h"
+#include "foundations/trust/token/token_lease.h"
+#include "networking/transfer/transfer.h"
+#include "training/executor/executor.h"
+#include "training/job/card.h"
 
 enum { ROUNDS_MAX = 64, CALL_MS = 120000, LEASE_WAIT_MS = 10000, STACK_BYTES = 512 << 10 };
 

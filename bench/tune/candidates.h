@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-#include "backend/tuning.h"
+#include "backends/common/tuning.h"
 
 enum { CANDIDATES_MAX = 32, CANDIDATE_TEXT_CHARS = 48 };
 

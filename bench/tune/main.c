@@ -13,11 +13,11 @@
 #include <string.h>
 #include <time.h>
 
-#include "backend/registry.h"
-#include "backend/select.h"
-#include "base/file.h"
-#include "base/os/clock.h"
-#include "base/text.h"
+#include "backends/common/select.h"
+#include "backends/registry.h"
+#include "foundations/base/file.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/base/text.h"
 #include "row.h"
 #include "tune.h"
 

@@ -3,7 +3,7 @@
 #ifndef GM_BENCH_TUNE_ROW_H
 #define GM_BENCH_TUNE_ROW_H
 
-#include "base/bytes.h"
+#include "foundations/base/bytes.h"
 
 enum { ROW_NUMBERS_MAX = 8, ROW_CHARS = 320 };
 

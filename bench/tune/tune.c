@@ -3,9 +3,9 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "backend/registry.h"
-#include "base/cpu.h"
+#include "backends/registry.h"
 #include "candidates.h"
+#include "foundations/base/cpu.h"
 
 enum { WORKS_MAX = 16 };
 

@@ -2,7 +2,7 @@
 #ifndef GM_BENCH_TUNE_TUNE_H
 #define GM_BENCH_TUNE_TUNE_H
 
-#include "backend/tuning.h"
+#include "backends/common/tuning.h"
 #include "contest.h"
 
 struct tuner {

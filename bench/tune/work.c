@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 /* ---- operations ---- */
 

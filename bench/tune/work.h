@@ -2,7 +2,7 @@
 #ifndef GM_BENCH_TUNE_WORK_H
 #define GM_BENCH_TUNE_WORK_H
 
-#include "backend/exec.h"
+#include "backends/common/exec.h"
 
 struct work {
     enum gm_op op;

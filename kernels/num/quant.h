@@ -1,5 +1,5 @@
 /* Dequantizes NF4 and Q8 weights. A weight is its code's value times its block's scale, rounded to
-   f32 and then to bf16. core/quant.h describes the blocks. */
+   f32 and then to bf16. tensors/quant.h describes the blocks. */
 #ifndef GM_KERNELS_NUM_QUANT_H
 #define GM_KERNELS_NUM_QUANT_H
 

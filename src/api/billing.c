@@ -1,7 +1,7 @@
 /* The library's functions for credits, payouts and a broker's billing terms. */
 #include "api/market_options.h"
-#include "billing/calls.h"
-#include "buyer/calls.h"
+#include "features/billing/calls.h"
+#include "features/buying/calls.h"
 
 gradmill_status gradmill_broker_account(gradmill_context *context, gradmill_broker *broker)
 {

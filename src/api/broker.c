@@ -1,7 +1,7 @@
 /* The library's functions for joining a broker, managing its members and listing its offers. */
 #include "api/market_options.h"
-#include "buyer/calls.h"
-#include "pool/calls.h"
+#include "features/buying/calls.h"
+#include "features/pool/calls.h"
 
 gradmill_status gradmill_broker_open(gradmill_context *context, const char *line,
                                      gradmill_options options, gradmill_broker **broker)

@@ -2,8 +2,8 @@
 #ifndef GM_API_EVAL_OPTIONS_H
 #define GM_API_EVAL_OPTIONS_H
 
-#include "device/device.h"
-#include "train/run/data_options.h"
+#include "features/device_choice/device.h"
+#include "features/train/data_options.h"
 
 /* clang-format off */
 #define GM_EVAL_OPTIONS                                                                            \

@@ -1,8 +1,8 @@
 /* The library's functions for listing, measuring and pricing devices. */
 #include "api/hardware_options.h"
 #include "api/market_options.h"
-#include "diagnostics/calls.h"
-#include "provider/broker_ranking.h"
+#include "features/diagnostics/calls.h"
+#include "features/lending/broker_ranking.h"
 
 const struct gm_option gm_devices_options[] = {GM_DEVICES_LIST_OPTIONS, {NULL, NULL, NULL, NULL}};
 

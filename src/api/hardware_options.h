@@ -2,7 +2,7 @@
 #ifndef GM_API_HARDWARE_OPTIONS_H
 #define GM_API_HARDWARE_OPTIONS_H
 
-#include "device/device.h"
+#include "features/device_choice/device.h"
 
 /* clang-format off */
 #define GM_DEVICES_LIST_OPTIONS                                                                    \

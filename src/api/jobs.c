@@ -1,8 +1,8 @@
 /* The library's functions for jobs at a broker. */
 #include "api/market_options.h"
-#include "buyer/calls.h"
-#include "pool/folder.h"
-#include "sweep/calls.h"
+#include "features/buying/calls.h"
+#include "features/pool/folder.h"
+#include "features/sweep/calls.h"
 
 gradmill_status gradmill_broker_submit(gradmill_context *context, gradmill_broker *broker,
                                        const char *job_file, gradmill_options options)

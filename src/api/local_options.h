@@ -2,12 +2,12 @@
 #ifndef GM_API_LOCAL_OPTIONS_H
 #define GM_API_LOCAL_OPTIONS_H
 
-#include "call/ssh_option.h"
-#include "device/device.h"
-#include "train/run/data_options.h"
-#include "train/run/job_options.h"
-#include "train/run/options.h"
-#include "weights/calls.h"
+#include "features/call/ssh_option.h"
+#include "features/device_choice/device.h"
+#include "features/train/data_options.h"
+#include "features/train/job_options.h"
+#include "features/train/options.h"
+#include "features/weights/calls.h"
 
 /* clang-format off */
 #define GM_INIT_OPTIONS                                                                            \

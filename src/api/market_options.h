@@ -2,10 +2,10 @@
 #ifndef GM_API_MARKET_OPTIONS_H
 #define GM_API_MARKET_OPTIONS_H
 
-#include "buyer/options.h"
-#include "device/device.h"
-#include "pool/calls.h"
-#include "provider/energy.h"
+#include "features/buying/options.h"
+#include "features/device_choice/device.h"
+#include "features/lending/energy.h"
+#include "features/pool/calls.h"
 
 /* clang-format off */
 #define GM_ACCOUNT_OPTIONS                                                                         \

@@ -1,8 +1,8 @@
 /* The library's functions for pulling and merging models, and generating with them. */
 #include "api/local_options.h"
-#include "inference/calls.h"
-#include "train/run/outdir.h"
-#include "weights/calls.h"
+#include "features/inference/calls.h"
+#include "features/train/outdir.h"
+#include "features/weights/calls.h"
 
 gradmill_status gradmill_pull(gradmill_context *context, const char *model,
                               gradmill_options options)

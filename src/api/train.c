@@ -1,13 +1,13 @@
 /* The library's functions for training, writing a job file and evaluating. */
-#include "pool/train.h"
+#include "features/pool/train.h"
 #include "api/eval_options.h"
 #include "api/local_options.h"
-#include "eval/calls.h"
-#include "init/calls.h"
-#include "sweep/local.h"
-#include "train/run/dry_run.h"
-#include "train/run/grad.h"
-#include "train/run/train.h"
+#include "features/eval/calls.h"
+#include "features/init/calls.h"
+#include "features/sweep/local.h"
+#include "features/train/dry_run.h"
+#include "features/train/grad.h"
+#include "features/train/train.h"
 
 static enum gm_status train_run(struct gm_call *call, void *ctx, struct gm_error *err)
 {

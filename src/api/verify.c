@@ -1,7 +1,7 @@
 /* The library's functions for verification. */
 #include "api/verify_options.h"
-#include "pool/folder.h"
-#include "verify/calls.h"
+#include "features/pool/folder.h"
+#include "features/verify/calls.h"
 
 const struct gm_option gm_verify_options[] = {GM_VERIFY_KEY_OPTION,     GM_VERIFY_UNPACK_OPTION,
                                               GM_VERIFY_INPUT_OPTIONS,  GM_VERIFY_REPLAY_OPTION,

@@ -2,8 +2,8 @@
 #ifndef GM_API_VERIFY_OPTIONS_H
 #define GM_API_VERIFY_OPTIONS_H
 
-#include "device/device.h"
-#include "verify/verify.h"
+#include "features/device_choice/device.h"
+#include "features/verify/verify.h"
 
 /* clang-format off */
 #define GM_VERIFY_KEY_OPTION                                                                       \

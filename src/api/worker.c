@@ -1,7 +1,7 @@
 /* The library's functions for running a worker. */
 #include "api/worker_options.h"
-#include "provider/calls.h"
-#include "provider/state.h"
+#include "features/lending/calls.h"
+#include "features/lending/state.h"
 
 const struct gm_option gm_worker_options[] = {
     GM_WORKER_OPTIONS,

@@ -3,11 +3,11 @@
 #ifndef GM_API_WORKER_OPTIONS_H
 #define GM_API_WORKER_OPTIONS_H
 
-#include "call/http_options.h"
-#include "device/device.h"
-#include "provider/job_policy.h"
-#include "provider/join.h"
-#include "provider/lending.h"
+#include "features/call/http_options.h"
+#include "features/device_choice/device.h"
+#include "features/lending/job_policy.h"
+#include "features/lending/join.h"
+#include "features/lending/lending.h"
 
 /* clang-format off */
 #define GM_WORKER_OPTIONS                                                                          \

@@ -1,7 +1,7 @@
-add_subdirectory(cuda) # first, so that Ninja starts nvcc early
+add_subdirectory(common)
+add_subdirectory(cuda) # before the others, so that Ninja starts nvcc early
 add_subdirectory(cpu)
 add_subdirectory(opencl)
 
-# Built here and not with its folder: the registry is what names the backends.
-add_library(gm_registry STATIC ${PROJECT_SOURCE_DIR}/src/backend/registry.c)
-target_link_libraries(gm_registry PUBLIC gm_backend PRIVATE gm_options gm_cpu gm_opencl gm_cuda gm_cuda_image)
+gm_library(NAME gm_registry FOLDER backends SOURCES registry.c DEPENDS gm_backend PRIVATE gm_cpu gm_opencl gm_cuda)
+target_link_libraries(gm_registry PRIVATE gm_cuda_image)

@@ -21,8 +21,8 @@ gm_program(NAME gradmill
           verify/log.c verify/log_payouts.c verify/log_verify.c verify/log_witness.c
           verify/verify.c
           verify/verify_print.c
-  DEPENDS gm_api gm_base gm_trust gm_tlog gm_hub gm_settlement gm_core gm_registry gm_hw gm_pricing gm_model gm_conformance gm_data
-          gm_job gm_wire gm_client gm_worker_server gm_limits_server gm_proof gm_web gm_desktop gm_service)
+  DEPENDS gm_api gm_base gm_trust gm_tlog gm_hub gm_settlement gm_tensors gm_registry gm_hw gm_pricing gm_model gm_conformance gm_data
+          gm_job gm_wire gm_client gm_worker_server gm_limits_server gm_proof gm_http_server gm_desktop gm_service)
 gm_include_root(gradmill cli PRIVATE)
 
 if(WIN32)

@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/os/machine.h"
-#include "base/os/stop.h"
-#include "base/plain_text.h"
 #include "cli/progress.h"
+#include "foundations/base/os/machine.h"
+#include "foundations/base/os/stop.h"
+#include "foundations/base/plain_text.h"
 
 static void event_show(void *user, const gradmill_record *event)
 {

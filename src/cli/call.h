@@ -3,8 +3,8 @@
 #ifndef GM_CLI_CALL_H
 #define GM_CLI_CALL_H
 
-#include "call/option_list.h"
-#include "call/record.h"
+#include "features/call/option_list.h"
+#include "features/call/record.h"
 
 struct gm_cli_call {
     const struct gm_args *args;

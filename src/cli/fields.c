@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "cli/figure.h"
+#include "foundations/base/text.h"
 
 unsigned long long gm_field_count(const gradmill_record *record, const char *name)
 {

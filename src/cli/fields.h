@@ -4,9 +4,9 @@
 
 #include <stdint.h>
 
-#include "base/money.h"
-#include "base/status.h"
-#include "call/record.h"
+#include "features/call/record.h"
+#include "foundations/base/money.h"
+#include "foundations/base/status.h"
 
 /* These return a field that holds an integer, or an amount of credits in nano-credits, or 0 if it
    is absent. */

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/plain_text.h"
-#include "base/utf8.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/utf8.h"
 
 void gm_figure_print(const char *name, float value)
 {

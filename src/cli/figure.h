@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "call/record.h"
+#include "features/call/record.h"
 
 /* ,"name":1.25 on standard output; NaN, which JSON lacks, is null. */
 void gm_figure_print(const char *name, float value);

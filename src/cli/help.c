@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "cli/progress.h"
+#include "foundations/base/text.h"
 
 enum { HELP_SIZE = 1024, NARROW_COLUMNS = 50 };
 

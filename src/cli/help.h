@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "call/args.h"
+#include "features/call/args.h"
 
 /* Prints the text of --help, or with `all` that of --help-all. */
 void gm_args_help(const struct gm_verb_text *text, bool all, FILE *stream);

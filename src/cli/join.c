@@ -5,12 +5,12 @@
 #include <string.h>
 
 #include "api/market_options.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/call.h"
 #include "cli/fields.h"
 #include "cli/verb.h"
-#include "service/key.h"
+#include "features/lending/service/key.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 const char *gm_join_line_read(const struct gm_args *args, size_t first,
                               char line[static GM_JOIN_LINE_SIZE])

@@ -3,7 +3,7 @@
 #ifndef GM_CLI_JOIN_H
 #define GM_CLI_JOIN_H
 
-#include "call/args.h"
+#include "features/call/args.h"
 
 enum { GM_JOIN_LINE_SIZE = 4096 };
 

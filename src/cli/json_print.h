@@ -2,8 +2,8 @@
 #ifndef GM_CLI_JSON_PRINT_H
 #define GM_CLI_JSON_PRINT_H
 
-#include "base/status.h"
-#include "call/json.h"
+#include "features/call/json.h"
+#include "foundations/base/status.h"
 
 /* Takes the object. NULL, which jansson gives for want of memory, is GM_NO_MEMORY. */
 enum gm_status gm_json_print(json_t *object, struct gm_error *err) GM_MUST_USE;

@@ -2,12 +2,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/file.h"
-#include "base/mem.h"
 #include "cli/json_print.h"
 #include "cli/verb.h"
-#include "trust/key.h"
-#include "trust/key_file.h"
+#include "foundations/base/file.h"
+#include "foundations/base/mem.h"
+#include "foundations/trust/key.h"
+#include "foundations/trust/key_file.h"
 
 static enum gm_status public_print(const struct gm_key_public *key, const char *secret_path,
                                    const char *public_path, bool json, struct gm_error *err)

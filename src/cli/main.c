@@ -2,22 +2,22 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/linux_only.h"
-#include "base/os/process.h"
-#include "base/os/stop.h"
-#include "base/plain_text.h"
-#include "base/text.h"
-#include "call/environment.h"
-#include "call/forms.h"
-#include "call/version.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/help.h"
 #include "cli/progress.h"
 #include "cli/roles.h"
 #include "cli/secrets.h"
 #include "cli/verb.h"
-#include "message/protocol.h"
-#include "service/setup.h"
+#include "features/call/environment.h"
+#include "features/call/forms.h"
+#include "features/call/version.h"
+#include "features/lending/service/setup.h"
+#include "foundations/base/linux_only.h"
+#include "foundations/base/os/process.h"
+#include "foundations/base/os/stop.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
+#include "networking/message/protocol.h"
 
 static const struct gm_verb *const verbs[] = {
 #define GM_VERB_GROUP(heading)

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/os/clock.h"
-#include "base/os/machine.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/figure.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/base/os/machine.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 enum {
     COLUMNS_UNKNOWN = 80,

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "base/status.h"
+#include "foundations/base/status.h"
 
 /* ---- any text ---- */
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 static char *copies;
 

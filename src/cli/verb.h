@@ -3,7 +3,7 @@
 #ifndef GM_CLI_VERB_H
 #define GM_CLI_VERB_H
 
-#include "call/args.h"
+#include "features/call/args.h"
 
 struct gm_broker_call;
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "call/context.h"
+#include "features/call/context.h"
 #include "gm_test.h"
 
 static const struct gm_option table[] = {

@@ -1,7 +1,7 @@
 /* Tests which job settings `gradmill init` chooses from the GPUs that remote workers offer. */
 #include "gm_test.h"
 
-#include "init/init_cards.h"
+#include "features/init/init_cards.h"
 
 static struct gm_draft_target target_of(const struct gm_init_card *list, size_t count)
 {

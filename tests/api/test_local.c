@@ -55,7 +55,7 @@ static int entry_count(const char *path)
 /* Goes to a new folder with job.json, for a tiny Llama, and chat.json, for an adapter of it. */
 static void folder_enter(void)
 {
-    char *tokenizer = realpath("tests/text/gpt2.json", NULL);
+    char *tokenizer = realpath("tests/foundations/text/gpt2.json", NULL);
     cr_assert_not_null(tokenizer);
     cr_assert_not_null(mkdtemp(folder));
     cr_assert_eq(chdir(folder), 0);

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "eval/labels.h"
-#include "eval/match.h"
+#include "features/eval/labels.h"
+#include "features/eval/match.h"
 
 static json_t *normalized_answer(const struct gm_matching *matching, const char *content,
                                  bool reference)

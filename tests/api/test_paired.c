@@ -2,7 +2,7 @@
    and by how often they contain the true value. */
 #include <math.h>
 
-#include "eval/paired.h"
+#include "features/eval/paired.h"
 #include "gm_test.h"
 
 static void interval_expect(const struct gm_paired *paired, double low, double high)

@@ -2,9 +2,9 @@
    process, and which machines have joined or left. */
 #include <string.h>
 
-#include "base/text.h"
+#include "features/pool/rules.h"
+#include "foundations/base/text.h"
 #include "gm_test.h"
-#include "pool/rules.h"
 
 enum { TOLD_CHARS = 256 };
 

@@ -1,7 +1,7 @@
 /* Tests that a device's memory budget never exceeds what it can really get, even when several
    devices share the RAM. */
-#include "backend/share.h"
-#include "device/room.h"
+#include "backends/common/share.h"
+#include "features/device_choice/room.h"
 #include "gm_test.h"
 
 #define MIB (UINT64_C(1) << 20)

@@ -3,11 +3,11 @@
 
 #include <string.h>
 
-#include "../model/families.h"
-#include "../model/run.h"
-#include "backend/registry.h"
-#include "base/mem.h"
-#include "eval/scorer.h"
+#include "../training/model/families.h"
+#include "../training/model/run.h"
+#include "backends/registry.h"
+#include "features/eval/scorer.h"
+#include "foundations/base/mem.h"
 
 enum { SEQUENCES = 24, VOCAB = 17 };
 

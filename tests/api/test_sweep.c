@@ -1,11 +1,11 @@
 #include <string.h>
 
-#include "base/text.h"
-#include "buyer/options.h"
+#include "features/buying/options.h"
+#include "features/sweep/compare.h"
+#include "features/sweep/record.h"
+#include "features/sweep/total.h"
+#include "foundations/base/text.h"
 #include "gm_test.h"
-#include "sweep/compare.h"
-#include "sweep/record.h"
-#include "sweep/total.h"
 
 /* Expands a sweep's options, and returns each job's value of `field` (or its name, for NULL),
    separated by spaces. On failure it returns the error message. */

@@ -57,7 +57,7 @@ if(TARGET fake_cuda)
   endif()
   gm_script_test(NAME cli_notebook SCRIPT notebook.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
-  gm_script_test(NAME cli_exported_cuda SCRIPT ../model/exported_backend.sh
+  gm_script_test(NAME cli_exported_cuda SCRIPT ../training/model/exported_backend.sh
     ARGS $<TARGET_FILE:gradmill> cuda $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
   gm_script_test(NAME cli_unused_gpu SCRIPT unused_gpu.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS ci_once devices)
@@ -70,7 +70,7 @@ if(TARGET fake_cuda)
 endif()
 # What `gradmill train` does between its lines, on devices that count what they are asked for.
 gm_test(NAME test_cli_steps SOURCES test_steps.c tally.c bench_job.c
-  DEPENDS gm_registry gm_train)
+  DEPENDS gm_registry gm_trainer)
 gm_program(NAME cli_hostile_broker SOURCES hostile_broker.c DEPENDS gm_wire)
 gm_script_test(NAME cli_plain_text SCRIPT plain_text.sh
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:cli_hostile_broker> LABELS asan)
@@ -98,13 +98,13 @@ gm_script_test(NAME cli_packing SCRIPT packing.sh ARGS $<TARGET_FILE:gradmill> L
 gm_script_test(NAME cli_sharing SCRIPT sharing.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
 gm_script_test(NAME cli_dry_run_large SCRIPT dry_run_large.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
 gm_script_test(NAME cli_dry_run_all SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> all LABELS all)
-gm_test(NAME test_cli_memory SOURCES test_memory.c DEPENDS gm_registry gm_train LABELS ci_once)
-gm_test(NAME test_cli_sampler SOURCES test_sampler.c DEPENDS gm_train)
-gm_test(NAME test_cli_shard_scheduler SOURCES test_shard_scheduler.c DEPENDS gm_train)
+gm_test(NAME test_cli_memory SOURCES test_memory.c DEPENDS gm_registry gm_trainer LABELS ci_once)
+gm_test(NAME test_cli_sampler SOURCES test_sampler.c DEPENDS gm_trainer)
+gm_test(NAME test_cli_shard_scheduler SOURCES test_shard_scheduler.c DEPENDS gm_trainer)
 gm_test(NAME test_cli_data_parallel SOURCES test_data_parallel.c bench_job.c
-  DEPENDS gm_registry gm_train LABELS tsan)
-gm_test(NAME test_cli_diloco SOURCES test_diloco.c DEPENDS gm_registry gm_train LABELS tsan)
+  DEPENDS gm_registry gm_trainer LABELS tsan)
+gm_test(NAME test_cli_diloco SOURCES test_diloco.c DEPENDS gm_registry gm_trainer LABELS tsan)
 gm_script_test(NAME cli_diloco SCRIPT diloco.sh ARGS $<TARGET_FILE:gradmill>)
-gm_test(NAME test_cli_deadline SOURCES test_deadline.c DEPENDS gm_train_run)
+gm_test(NAME test_cli_deadline SOURCES test_deadline.c DEPENDS gm_train)
 gm_script_test(NAME cli_batch SCRIPT batch.sh ARGS $<TARGET_FILE:gradmill> LABELS ci tsan)
 gm_script_test(NAME cli_sweep SCRIPT sweep.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)

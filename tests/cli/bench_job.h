@@ -3,7 +3,7 @@
 #define GM_TESTS_CLI_BENCH_JOB_H
 
 #include "gm_folder.h"
-#include "train/compose/compose.h"
+#include "training/trainer/compose/compose.h"
 
 struct bench_job {
     struct gm_folder folder;

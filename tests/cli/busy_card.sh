@@ -1,6 +1,6 @@
 #!/bin/sh
 # Every command must carry on without a GPU that cannot be opened, and offer only memory that it can
-# really get. The GPUs come from the fake CUDA driver (tests/cuda/fake): busy_card.sh GRADMILL
+# really get. The GPUs come from the fake CUDA driver (tests/backends/cuda/fake): busy_card.sh GRADMILL
 # FAKE-FOLDER
 set -eu
 # shellcheck source=tests/cli/lib.sh

@@ -4,7 +4,7 @@
 Gradients: `gradmill grad` on models of several shapes, with weights that Python made.
 Loss curves: `gradmill train --json`, against AdamW in float64 over the same batches. The order of
 the samples is computed here a second time, from docs/internals/numerics.md, and checked against --batch-out.
-The models and the criteria are those of tests/model/compare_torch.py.
+The models and the criteria are those of tests/training/model/compare_torch.py.
 """
 import array
 import json
@@ -14,7 +14,7 @@ import sys
 
 import torch
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "model"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../training/model"))
 import compare_torch as reference  # noqa: E402
 
 MASK32 = 0xFFFFFFFF

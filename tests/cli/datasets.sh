@@ -7,7 +7,7 @@ set -eu
 job_write job 1
 sed -i 's/"vocab_size": 256/"vocab_size": 379/' config.json
 expect 0 params train job.json --out base
-cp "$sources/tests/text/gpt2.json" base/tokenizer.json
+cp "$sources/tests/foundations/text/gpt2.json" base/tokenizer.json
 echo '{"eos_token": "<|end|>"}' >base/tokenizer_config.json
 
 # text_job DATA [TRAIN]: writes the job text.json, with these extra fields in "data" and "train".

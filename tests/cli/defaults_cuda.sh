@@ -1,5 +1,5 @@
 #!/bin/sh
-# Tests the default behaviour on a machine with a GPU, using the fake CUDA driver (tests/cuda/fake):
+# Tests the default behaviour on a machine with a GPU, using the fake CUDA driver (tests/backends/cuda/fake):
 # defaults_cuda.sh GRADMILL FAKE-FOLDER LIBRARY
 set -eu
 . tests/cli/lib.sh

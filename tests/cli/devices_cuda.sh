@@ -1,5 +1,5 @@
 #!/bin/sh
-# GPUs in the list and by their names, on a driver that is not there (tests/cuda/fake):
+# GPUs in the list and by their names, on a driver that is not there (tests/backends/cuda/fake):
 # devices_cuda.sh GRADMILL FAKE-FOLDER
 set -eu
 . tests/cli/lib.sh

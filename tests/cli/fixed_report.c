@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/file.h"
-#include "hw/report.h"
+#include "foundations/base/file.h"
+#include "training/hw/report.h"
 
 enum { GIGA = 1000000000 };
 

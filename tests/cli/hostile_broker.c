@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/file.h"
-#include "trust/token/token_posting.h"
-#include "wire/server.h"
+#include "foundations/base/file.h"
+#include "foundations/trust/token/token_posting.h"
+#include "networking/wire/server.h"
 
 /* The text has ESC, LF, CR, DEL, CSI, a right-to-left override and its terminator, and then a
    harmless non-ASCII letter. */

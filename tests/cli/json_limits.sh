@@ -16,7 +16,7 @@ nested 4000000 >large.json # 12 MB, which would take 1.1 GB
 job_write job 1
 sed -i 's/"vocab_size": 256/"vocab_size": 379/' config.json
 expect 0 params train job.json --out base
-cp "$sources/tests/text/gpt2.json" base/tokenizer.json
+cp "$sources/tests/foundations/text/gpt2.json" base/tokenizer.json
 cat >text.json <<'END'
 {"version": 1, "name": "text", "model": {"base": "./base"}, "data": {"kind": "text", "path": "text.jsonl"},
  "train": {"steps": 1, "batch": 1, "seq": 8}}
@@ -35,7 +35,7 @@ expect 5 "large.safetensors: its header: $cause 256 MiB" train weights.json --ou
 
 # Braces inside a string must not count as objects, even after an escaped quote.
 rm base/tokenizer_config.json
-cp "$sources/tests/text/gpt2.json" base/tokenizer.json
+cp "$sources/tests/foundations/text/gpt2.json" base/tokenizer.json
 {
     printf '{"text": "%s", "other": "\\"' "$(seq 1 400 | tr '\n' ' ')"
     head -c 5000000 /dev/zero | tr '\0' '{'

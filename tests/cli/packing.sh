@@ -7,7 +7,7 @@ set -eu
 job_write job 1
 sed -i 's/"vocab_size": 256/"vocab_size": 379/; s/"n_positions": [0-9]*/"n_positions": 64/' config.json
 expect 0 params train job.json --out base
-cp "$sources/tests/text/gpt2.json" base/tokenizer.json
+cp "$sources/tests/foundations/text/gpt2.json" base/tokenizer.json
 echo '{"eos_token": "<|end|>"}' >base/tokenizer_config.json
 awk 'BEGIN { for (i = 1; i <= 40; i++) { printf "{\"prompt\": \"%d:\", \"completion\": \"", i * i
     for (j = 0; j < (i == 7 ? 90 : i * 7 % 11); j++) printf " %d", j * i % 10

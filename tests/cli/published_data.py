@@ -204,7 +204,7 @@ def test_a_validator_takes_the_schema_and_our_jobs():
     for job in (*examples, tiny.read("job.json")):
         validator.validate(job)
         assert not validator.is_valid(job | {"train": {"epoch": 1}})
-    table = (sources / "src/data/text/text_record_fields.c").read_text()
+    table = (sources / "src/training/data/text/text_record_fields.c").read_text()
     fields = re.findall(r'\{"(\w+)", [A-Z]+, ', table)
     job = {"name": "a", "model": {"base": "base"}, "data": {"path": "a.jsonl"}}
     assert len(fields) > 20

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Tests `selftest --report` on the fake CUDA driver (tests/cuda/fake): report_cuda.sh GRADMILL
+# Tests `selftest --report` on the fake CUDA driver (tests/backends/cuda/fake): report_cuda.sh GRADMILL
 # FAKE-FOLDER faults|whole
 set -eu
 . tests/cli/lib.sh

@@ -17,7 +17,7 @@ END
  "train": {"steps": 1, "batch": 1, "seq": 8, "optimizer": {"name": "adamw", "lr": 0.01}}}
 END
     params start.json "$1" --threads 1 >/dev/null
-    cp "$sources/tests/text/gpt2.json" "$1/tokenizer.json"
+    cp "$sources/tests/foundations/text/gpt2.json" "$1/tokenizer.json"
     echo '{"eos_token": "<|end|>"}' >"$1/tokenizer_config.json"
 }
 # tune DIR MODEL FIELDS STEPS [OPTION...]: trains on chats.jsonl; the hash is in $hash.

@@ -85,7 +85,7 @@ expect 4 'second.*other data' "$@"
 sed -i 's/"vocab_size": 256/"vocab_size": 379/' config.json
 expect 0 params train job.json --out base
 sed -i 's/"vocab_size": 379/"vocab_size": 256/' config.json
-cp "$sources/tests/text/gpt2.json" base/tokenizer.json
+cp "$sources/tests/foundations/text/gpt2.json" base/tokenizer.json
 echo '{"eos_token": "<|end|>"}' >base/tokenizer_config.json
 seq -f '{"text": "every line begins with these words %g"}' 200 >lines.jsonl
 echo '{"version": 3, "model": {"base": "./base"}, "adapter": {"rank": 2},

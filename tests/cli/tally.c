@@ -1,7 +1,7 @@
 #include "tally.h"
 
+#include "foundations/trust/blake3/blake3.h"
 #include "gm_test.h"
-#include "trust/blake3/blake3.h"
 
 enum { PROGRAMS_MAX = 64, SETS_MAX = 1024, PLACES_MAX = 4096 };
 

@@ -3,7 +3,7 @@
 #ifndef GM_TESTS_CLI_TALLY_H
 #define GM_TESTS_CLI_TALLY_H
 
-#include "backend/backend.h"
+#include "backends/common/backend.h"
 
 struct tally {
     uint64_t buffers; /* made */

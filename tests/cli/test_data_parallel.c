@@ -2,10 +2,10 @@
 #include "gm_test.h"
 #include "gm_trials.h"
 
-#include "backend/registry.h"
-#include "base/os/clock.h"
+#include "backends/registry.h"
 #include "bench_job.h"
-#include "train/local/local_rollouts.h"
+#include "foundations/base/os/clock.h"
+#include "training/trainer/local/local_rollouts.h"
 
 enum { DEVICES_MAX = 3, STEPS = 4 };
 

@@ -1,7 +1,7 @@
 /* Tests when training stops for its time limit, with realistic durations on a simulated clock. */
 #include "gm_test.h"
 
-#include "train/run/deadline.h"
+#include "features/train/deadline.h"
 
 static const uint64_t SECOND_MS = 1000, MINUTE_MS = 60000, BEGIN_MS = 777000;
 

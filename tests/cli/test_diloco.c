@@ -4,12 +4,12 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "backend/registry.h"
-#include "base/os/clock.h"
+#include "backends/registry.h"
+#include "foundations/base/os/clock.h"
 #include "gm_folder.h"
-#include "job/diloco.h"
-#include "job/recipe_check.h"
-#include "train/local/local_job.h"
+#include "training/job/diloco.h"
+#include "training/job/recipe_check.h"
+#include "training/trainer/local/local_job.h"
 
 #define MUST(call) cr_assert_eq((call), GM_OK, "%s", err.text)
 

@@ -2,10 +2,10 @@
    estimates for scheduling with what a worker's planner needs. */
 #include "gm_test.h"
 
-#include "backend/registry.h"
+#include "backends/registry.h"
 #include "gm_folder.h"
-#include "job/memory.h"
-#include "train/local/local_job.h"
+#include "training/job/memory.h"
+#include "training/trainer/local/local_job.h"
 
 enum { BLOCKS_MAX = 1 << 14, LIMITS = 3, HOST_STEPS = 8, ADAPTER_STEPS = 24 };
 

@@ -6,7 +6,7 @@
 
 #include "kernels/num/exp.h"
 #include "kernels/num/random.h"
-#include "train/generate/sampler.h"
+#include "training/trainer/generate/sampler.h"
 
 enum { VOCAB_MAX = 3000, KINDS = 7 };
 

@@ -2,7 +2,7 @@
    next one as soon as it is free. */
 #include "gm_test.h"
 
-#include "train/parallel/shard_scheduler.h"
+#include "training/trainer/parallel/shard_scheduler.h"
 
 enum { SHARDS_MAX = 64, DEVICES_MAX = 4, WARM_STEPS = 4 };
 

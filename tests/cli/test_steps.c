@@ -3,12 +3,12 @@
    task, and what it recorded of a run can be replayed. */
 #include "gm_test.h"
 
-#include "backend/registry.h"
-#include "base/mem.h"
+#include "backends/registry.h"
 #include "bench_job.h"
+#include "foundations/base/mem.h"
+#include "foundations/trust/merkle/tile.h"
 #include "tally.h"
-#include "train/local/local_job.h"
-#include "trust/merkle/tile.h"
+#include "training/trainer/local/local_job.h"
 
 enum { SETTLED = 8, STEPS = 14 };
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Tests training on several GPUs of the fake CUDA driver (tests/cuda/fake): train_cuda.sh GRADMILL
+# Tests training on several GPUs of the fake CUDA driver (tests/backends/cuda/fake): train_cuda.sh GRADMILL
 # FAKE-FOLDER
 set -eu
 . tests/cli/lib.sh

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Every command that computes must say why a GPU is not used. The GPU comes from the fake CUDA
-# driver (tests/cuda/fake): unused_gpu.sh GRADMILL FAKE-FOLDER
+# driver (tests/backends/cuda/fake): unused_gpu.sh GRADMILL FAKE-FOLDER
 set -eu
 # shellcheck source=tests/cli/lib.sh
 . tests/cli/lib.sh

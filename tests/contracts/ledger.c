@@ -11,9 +11,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "../broker/payday.h"
-#include "broker/server/store/ledger_mirror.h"
+#include "../roles/broker/payday.h"
 #include "gm_test.h"
+#include "roles/broker/server/store/ledger_mirror.h"
 
 static FILE *told;
 

@@ -25,7 +25,7 @@ mounted=$dir/images
 if [ -d .git ]; then
     printf 'FROM scratch\nCOPY . /\n' >"$dir/context"
     build -f "$dir/context" --output "$mounted/context" . || fail "the context cannot be copied"
-    cmake -DSOURCE="$mounted/context" -DOUT="$dir/commit.c" -P src/call/commit.cmake
+    cmake -DSOURCE="$mounted/context" -DOUT="$dir/commit.c" -P src/features/call/commit.cmake
     grep -q "\"$(git rev-parse --short=12 HEAD)\"" "$dir/commit.c" || fail "the image would not know its commit"
 fi
 

@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/file.h"
-#include "hw/report.h"
-#include "trust/token/token_receipt.h"
+#include "foundations/base/file.h"
+#include "foundations/trust/token/token_receipt.h"
+#include "training/hw/report.h"
 
 static bool at_once(const struct gm_report *report, unsigned long count)
 {

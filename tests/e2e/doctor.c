@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/file.h"
-#include "base/mem.h"
-#include "broker/server/store/store.h"
+#include "foundations/base/file.h"
+#include "foundations/base/mem.h"
+#include "roles/broker/server/store/store.h"
 
 enum { VALUE_BYTES_MAX = 1 << 16 };
 

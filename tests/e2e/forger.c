@@ -5,8 +5,8 @@
    writes a report of all their devices and proofs, signed by the key that signed them. */
 #include <stdio.h>
 
-#include "base/file.h"
-#include "hw/report.h"
+#include "foundations/base/file.h"
+#include "training/hw/report.h"
 
 static enum gm_status add(struct gm_report *all, const char *path, struct gm_error *err)
 {

@@ -1,4 +1,4 @@
 /* The linker prefers this number to the one in the library. */
-#include "message/protocol.h"
+#include "networking/message/protocol.h"
 
 const uint32_t gm_protocol = 1000;

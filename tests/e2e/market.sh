@@ -369,7 +369,7 @@ END
 # base_make FOLDER-OF-THIS-FILE: a small model that was published with a tokenizer, in $dir/base.
 base_make() {
     mkdir "$dir/base"
-    cp "$1/../text/gpt2.json" "$dir/base/tokenizer.json"
+    cp "$1/../foundations/text/gpt2.json" "$dir/base/tokenizer.json"
     job_write first 60 1 0
     sed 's/"vocab_size": 256/"vocab_size": 379/; s/"n_positions": 16/"n_positions": 24/' "$dir/config.json" \
         >"$dir/base/config.json"

@@ -4,9 +4,9 @@
    challenge, one that the lease had not committed to. */
 #include <stdio.h>
 
-#include "base/file.h"
-#include "trust/token/token_challenge.h"
-#include "trust/token/token_verdict.h"
+#include "foundations/base/file.h"
+#include "foundations/trust/token/token_challenge.h"
+#include "foundations/trust/token/token_verdict.h"
 
 static enum gm_status verdict_forge(struct gm_bytes token, const struct gm_key *key,
                                     struct gm_buf *out, struct gm_error *err)

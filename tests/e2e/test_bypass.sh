@@ -4,8 +4,8 @@
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
-# shellcheck source=tests/s3/server.sh
-. "$(dirname "$0")/../s3/server.sh"
+# shellcheck source=tests/foundations/s3/server.sh
+. "$(dirname "$0")/../foundations/s3/server.sh"
 trap 'result=$?; bucket_stop; (exit $result); market_close' EXIT
 bucket_start "$dir"
 

@@ -7,8 +7,8 @@ weed=$(realpath "${GM_WEED:-build-tools/bin/weed}" 2>/dev/null)
 [ -x "$weed" ] || { echo "SeaweedFS is not here: scripts/install-deps --all-tests"; exit 77; }
 # shellcheck source=tests/e2e/compose.sh
 . "$(dirname "$0")/compose.sh"
-# shellcheck source=tests/broker/postgres_server.sh
-. tests/broker/postgres_server.sh
+# shellcheck source=tests/roles/broker/postgres_server.sh
+. tests/roles/broker/postgres_server.sh
 ln -s "$weed" "$dir/bin/weed"
 
 compose_close() {

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Workers on the fake CUDA driver (tests/cuda/fake) must give the same weights as local training on
+# Workers on the fake CUDA driver (tests/backends/cuda/fake) must give the same weights as local training on
 # the CPU. This is tested in shards, where a trusted CPU recomputes every result, and in segments on
 # tensor cores.
 #

@@ -4,8 +4,8 @@
 # keys, and the output of pg_dump --inserts after a run of test_desks.sh.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/../e2e/market.sh"
-# shellcheck source=tests/broker/postgres_server.sh
-. "$(dirname "$0")/../broker/postgres_server.sh"
+# shellcheck source=tests/roles/broker/postgres_server.sh
+. "$(dirname "$0")/../roles/broker/postgres_server.sh"
 market_open "$1"
 trap 'result=$?; postgres_stop immediate; (exit $result); market_close' EXIT
 postgres_start "$dir"

@@ -19,7 +19,7 @@ cat >"$dir/config.json" <<END
   "enable_moe_block": true, "num_experts": 5, "top_k_experts": 2, "moe_intermediate_size": 64 }
 END
 "$2" "$dir/config.json" "$dir/base" || fail "no base"
-cp "$here/../text/gpt2.json" "$dir/base/tokenizer.json"
+cp "$here/../foundations/text/gpt2.json" "$dir/base/tokenizer.json"
 echo '{"eos_token": "<|im_end|>"}' >"$dir/base/tokenizer_config.json"
 awk -v dir="$dir" 'BEGIN { for (i = 0; i < 40; i++) {
     printf "{\"prompt\": \"%d:\", \"completion\": \" %d\"}\n", i, i * i >(dir "/texts.jsonl")

@@ -4,7 +4,7 @@
 # recomputes it.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
-stored=$(realpath "$(dirname "$0")/../model/exported/tagger")
+stored=$(realpath "$(dirname "$0")/../training/model/exported/tagger")
 market_open "$(realpath "$1")"
 cd "$dir" || exit 1
 export XDG_CACHE_HOME="$dir/cache" XDG_CONFIG_HOME="$dir/settings" GRADMILL_THREADS=1

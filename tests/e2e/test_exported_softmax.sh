@@ -3,7 +3,7 @@
 # worker.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
-stored=$(realpath "$(dirname "$0")/../model/exported/regressor")
+stored=$(realpath "$(dirname "$0")/../training/model/exported/regressor")
 market_open "$(realpath "$1")"
 cd "$dir" || exit 1
 

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/market.sh"
 python=/usr/bin/python3
 export PYTHONDONTWRITEBYTECODE=1
-reader=$(dirname "$0")/../trust/foreign/check.py
+reader=$(dirname "$0")/../foundations/trust/foreign/check.py
 "$python" -c 'import cbor2, cryptography' 2>/dev/null && command -v b3sum >/dev/null || {
     echo "skipped: python3-cbor2, python3-cryptography or b3sum is missing"
     exit 77

@@ -4,8 +4,8 @@
 # the same id may book it again.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
-# shellcheck source=tests/broker/postgres_server.sh
-. "$(dirname "$0")/../broker/postgres_server.sh"
+# shellcheck source=tests/roles/broker/postgres_server.sh
+. "$(dirname "$0")/../roles/broker/postgres_server.sh"
 command -v python3 >/dev/null || exit 77
 market_open "$1"
 trap 'result=$?; postgres_stop immediate; (exit $result); market_close' EXIT

@@ -7,12 +7,12 @@
 . tests/e2e/market.sh
 # shellcheck source=tests/e2e/top.sh
 . tests/e2e/top.sh
-# shellcheck source=tests/limits/machine.sh
-. tests/limits/machine.sh
-# shellcheck source=tests/service/lib.sh
-. tests/service/lib.sh
-# shellcheck source=tests/service/laptop.sh
-. tests/service/laptop.sh
+# shellcheck source=tests/roles/limits/machine.sh
+. tests/roles/limits/machine.sh
+# shellcheck source=tests/features/service/lib.sh
+. tests/features/service/lib.sh
+# shellcheck source=tests/features/service/laptop.sh
+. tests/features/service/laptop.sh
 machine_isolate "$@"
 market_open "$1"
 laptop_gpus "$2"

@@ -9,10 +9,10 @@
 . tests/e2e/market.sh
 # shellcheck source=tests/e2e/top.sh
 . tests/e2e/top.sh
-# shellcheck source=tests/limits/machine.sh
-. tests/limits/machine.sh
-# shellcheck source=tests/service/lib.sh
-. tests/service/lib.sh
+# shellcheck source=tests/roles/limits/machine.sh
+. tests/roles/limits/machine.sh
+# shellcheck source=tests/features/service/lib.sh
+. tests/features/service/lib.sh
 machine_isolate "$@"
 market_open "$1"
 export spot_checks=yes

@@ -4,8 +4,8 @@
 # other broker.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
-# shellcheck source=tests/broker/postgres_server.sh
-. "$(dirname "$0")/../broker/postgres_server.sh"
+# shellcheck source=tests/roles/broker/postgres_server.sh
+. "$(dirname "$0")/../roles/broker/postgres_server.sh"
 market_open "$1"
 trap 'result=$?; postgres_stop immediate; (exit $result); market_close' EXIT
 postgres_start "$dir"

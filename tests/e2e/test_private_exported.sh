@@ -3,7 +3,7 @@
 # learns, and its frozen table travels to each site once and never back.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
-tagger=$(realpath "$(dirname "$0")/../model/exported/tagger")
+tagger=$(realpath "$(dirname "$0")/../training/model/exported/tagger")
 market_open "$(realpath "$1")"
 cd "$dir" || exit 1
 export XDG_CACHE_HOME="$dir/cache" XDG_CONFIG_HOME="$dir/settings" GRADMILL_THREADS=1

@@ -19,7 +19,7 @@ cat >"$dir/config.json" <<END
   "linear_key_head_dim": 16, "linear_value_head_dim": 16, "max_position_embeddings": 128 }
 END
 "$2" "$dir/config.json" "$dir/base" || fail "no base"
-cp "$here/../text/gpt2.json" "$dir/base/tokenizer.json"
+cp "$here/../foundations/text/gpt2.json" "$dir/base/tokenizer.json"
 echo '{"eos_token": "<|im_end|>"}' >"$dir/base/tokenizer_config.json"
 awk 'BEGIN { for (i = 0; i < 40; i++)
     printf "{\"prompt\": \"Give the square of this number. %d:\", \"completion\": \" %d\"}\n", i, i * i }' >"$dir/sft.jsonl"

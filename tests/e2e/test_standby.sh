@@ -4,11 +4,11 @@
 # and finally the database crashes. The weights must still match those of local training.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
-# shellcheck source=tests/broker/postgres_server.sh
-. "$(dirname "$0")/../broker/postgres_server.sh"
+# shellcheck source=tests/roles/broker/postgres_server.sh
+. "$(dirname "$0")/../roles/broker/postgres_server.sh"
 market_open "$1"
-# shellcheck source=tests/s3/server.sh
-. "$(dirname "$0")/../s3/server.sh"
+# shellcheck source=tests/foundations/s3/server.sh
+. "$(dirname "$0")/../foundations/s3/server.sh"
 trap 'result=$?; postgres_stop immediate; bucket_stop; (exit $result); market_close' EXIT
 with_bucket=${with_bucket:-}
 [ -z "$with_bucket" ] || bucket_start "$dir"

@@ -10,7 +10,7 @@ market_open "$1"
 # Make the folder of a tiny base model with a chat template.
 base=$dir/base
 mkdir "$base"
-cp "$here/../text/gpt2.json" "$base/tokenizer.json"
+cp "$here/../foundations/text/gpt2.json" "$base/tokenizer.json"
 cat >"$base/tokenizer_config.json" <<'END'
 {"eos_token": "<|im_end|>", "chat_template": "{% for message in messages %}{% if loop.first and messages[0]['role'] != 'system' %}{{ '<|im_start|>system\nYou are a helpful assistant<|im_end|>\n' }}{% endif %}{{'<|im_start|>' + message['role'] + '\n' + message['content'] + '<|im_end|>' + '\n'}}{% endfor %}{% if add_generation_prompt %}{{ '<|im_start|>assistant\n' }}{% endif %}"}
 END

@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/file.h"
-#include "trust/token/token_lease.h"
-#include "wire/client.h"
+#include "foundations/base/file.h"
+#include "foundations/trust/token/token_lease.h"
+#include "networking/wire/client.h"
 
 enum { WAIT_MS = 20000 };
 

@@ -5,7 +5,7 @@
 
 #include <assert.h>
 
-#include "base/bytes.h"
+#include "foundations/base/bytes.h"
 
 static inline void fuzz_refused(enum gm_status status, const struct gm_error *err)
 {

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "s3/credentials.h"
-#include "s3/xml.h"
+#include "foundations/s3/credentials.h"
+#include "foundations/s3/xml.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "trust/cbor/cbor.h"
+#include "foundations/trust/cbor/cbor.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

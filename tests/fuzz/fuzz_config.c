@@ -1,6 +1,6 @@
 /* Model configs, up to the gradient program that a small one gives. */
 #include "again.h"
-#include "model/programs/train_programs.h"
+#include "training/model/programs/train_programs.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

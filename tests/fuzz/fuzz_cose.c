@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "again.h"
-#include "trust/cbor/cose.h"
-#include "trust/cbor/record.h"
-#include "trust/key_file.h"
+#include "foundations/trust/cbor/cose.h"
+#include "foundations/trust/cbor/record.h"
+#include "foundations/trust/key_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -1,7 +1,7 @@
 /* Fuzzes the CSV parser. Every row must consume input, and its cells must stay the same when they
    are quoted and parsed again. */
 #include "again.h"
-#include "data/csv.h"
+#include "training/data/csv.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

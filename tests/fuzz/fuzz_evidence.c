@@ -5,7 +5,7 @@
 #include <assert.h>
 #include <stdint.h>
 
-#include "../segment/kit.h"
+#include "../verification/segment/kit.h"
 #include "zero_case.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);

@@ -1,8 +1,8 @@
 /* Fuzzes the graph of a model exported from PyTorch, from parsing to the programs that workers
    would get. */
 #include "again.h"
-#include "model/families/exported.h"
-#include "model/programs/train_programs.h"
+#include "training/model/families/exported.h"
+#include "training/model/programs/train_programs.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

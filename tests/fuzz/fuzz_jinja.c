@@ -3,8 +3,8 @@
    blocks. */
 #include <assert.h>
 
-#include "base/utf8.h"
-#include "text/jinja/jinja.h"
+#include "foundations/base/utf8.h"
+#include "foundations/text/jinja/jinja.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -1,6 +1,6 @@
 /* Job files. */
 #include "again.h"
-#include "model/job/job_file.h"
+#include "training/model/job/job_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "trust/key_file.h"
+#include "foundations/trust/key_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

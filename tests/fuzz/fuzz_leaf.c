@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "again.h"
-#include "tlog/leaf.h"
+#include "foundations/tlog/leaf.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "again.h"
-#include "model/base_manifest.h"
+#include "training/model/base_manifest.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

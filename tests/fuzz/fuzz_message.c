@@ -1,7 +1,7 @@
 /* A message that is accepted encodes to the bytes it came from; any other is refused with a story.
  * So none is half understood. */
 #include "again.h"
-#include "message/message.h"
+#include "networking/message/message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

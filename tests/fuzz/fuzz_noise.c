@@ -4,8 +4,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "trust/noise/noise.h"
-#include "trust/noise/noise_state.h"
+#include "foundations/trust/noise/noise.h"
+#include "foundations/trust/noise/noise_state.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

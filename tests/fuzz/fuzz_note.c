@@ -1,10 +1,10 @@
 /* Fuzzes the transparency log's signed notes, checkpoints and verifier keys. It uses the keys of
-   tests/tlog/test_note.c, which signed the seed input. */
+   tests/foundations/tlog/test_note.c, which signed the seed input. */
 #include <stdint.h>
 #include <string.h>
 
 #include "again.h"
-#include "tlog/checkpoint.h"
+#include "foundations/tlog/checkpoint.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -1,6 +1,6 @@
 /* Headers of NumPy files: the data that an accepted one promises is what the file holds. */
 #include "again.h"
-#include "data/npy.h"
+#include "training/data/npy.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "again.h"
-#include "base/mem.h"
-#include "trust/blake3/blake3.h"
-#include "trust/merkle/opening.h"
+#include "foundations/base/mem.h"
+#include "foundations/trust/blake3/blake3.h"
+#include "foundations/trust/merkle/opening.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

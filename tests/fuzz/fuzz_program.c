@@ -1,7 +1,7 @@
 /* Programs from requesters: whatever is accepted is whole, and keeps its name, and can be planned.
  */
 #include "again.h"
-#include "core/plan.h"
+#include "foundations/tensors/plan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "again.h"
-#include "base/mem.h"
-#include "train/result/provenance.h"
-#include "train/result/provenance_inputs.h"
+#include "foundations/base/mem.h"
+#include "training/trainer/result/provenance.h"
+#include "training/trainer/result/provenance_inputs.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

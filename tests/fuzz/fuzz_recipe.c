@@ -1,6 +1,6 @@
 /* Recipes: accepted ones have passed their own check. */
 #include "again.h"
-#include "job/recipe.h"
+#include "training/job/recipe.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "again.h"
-#include "hw/plot.h"
-#include "hw/report_format.h"
+#include "training/hw/plot.h"
+#include "training/hw/report_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

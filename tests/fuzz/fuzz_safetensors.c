@@ -1,7 +1,7 @@
 /* Headers of safetensors files: every tensor that is accepted lies inside the file. */
 #include "again.h"
-#include "base/mem.h"
-#include "model/safetensors/safetensors.h"
+#include "foundations/base/mem.h"
+#include "training/model/safetensors/safetensors.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

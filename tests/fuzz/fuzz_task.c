@@ -1,6 +1,6 @@
 /* Tasks, and the slices of data in them. */
 #include "again.h"
-#include "core/task.h"
+#include "foundations/tensors/task.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

@@ -4,9 +4,9 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/mem.h"
-#include "trust/cbor/record.h"
-#include "trust/merkle/tile.h"
+#include "foundations/base/mem.h"
+#include "foundations/trust/cbor/record.h"
+#include "foundations/trust/merkle/tile.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

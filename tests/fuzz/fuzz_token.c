@@ -5,13 +5,13 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "trust/cbor/cose.h"
-#include "trust/token/attestation.h"
-#include "trust/token/token_answer.h"
-#include "trust/token/token_challenge.h"
-#include "trust/token/token_lease.h"
-#include "trust/token/token_receipt.h"
-#include "trust/token/token_verdict.h"
+#include "foundations/trust/cbor/cose.h"
+#include "foundations/trust/token/attestation.h"
+#include "foundations/trust/token/token_answer.h"
+#include "foundations/trust/token/token_challenge.h"
+#include "foundations/trust/token/token_lease.h"
+#include "foundations/trust/token/token_receipt.h"
+#include "foundations/trust/token/token_verdict.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

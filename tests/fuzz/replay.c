@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/file.h"
+#include "foundations/base/file.h"
 
 enum { SEED_BYTES_MAX = 1 << 20 };
 

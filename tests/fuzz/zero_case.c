@@ -3,13 +3,13 @@
 #include <assert.h>
 #include <string.h>
 
-#include "backend/tap.h"
-#include "base/mem.h"
-#include "proof/audit/audit_view.h"
-#include "trust/audit_seed.h"
-#include "trust/blake3/blake3.h"
-#include "trust/merkle/root.h"
-#include "trust/token/token_answer.h"
+#include "backends/common/tap.h"
+#include "foundations/base/mem.h"
+#include "foundations/trust/audit_seed.h"
+#include "foundations/trust/blake3/blake3.h"
+#include "foundations/trust/merkle/root.h"
+#include "foundations/trust/token/token_answer.h"
+#include "verification/proof/audit/audit_view.h"
 
 enum { SIDE = 16, TERMS = 1100, RECORDS = 2 };
 

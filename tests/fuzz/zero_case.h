@@ -3,7 +3,7 @@
 #ifndef GM_FUZZ_ZERO_CASE_H
 #define GM_FUZZ_ZERO_CASE_H
 
-#include "proof/fraud/fraud.h"
+#include "verification/proof/fraud/fraud.h"
 
 struct zero_case {
     struct gm_program *program;

@@ -4,8 +4,8 @@
 # takes a second instead of two minutes.
 # shellcheck source=tests/guides/reader.sh
 . tests/guides/reader.sh
-# shellcheck source=tests/service/lib.sh
-. tests/service/lib.sh
+# shellcheck source=tests/features/service/lib.sh
+. tests/features/service/lib.sh
 reader_open "$1"
 job_write job 100000 2 0 # outlasts the guide
 broker_start --price 1000000

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "foundations/trust/merkle/root.h"
 #include "gm_test.h"
 #include "kernels/hash.cl"
-#include "trust/merkle/root.h"
 
 enum { BYTES_MAX = 2 << 20 };
 

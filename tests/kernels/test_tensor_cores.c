@@ -2,8 +2,8 @@
    results, and the CPU's tiled kernels against that reference. */
 #include "gm_test.h"
 
-#include "backend/selftest/tc_vectors.h"
-#include "backend/tc_tile.h"
+#include "backends/common/selftest/tc_vectors.h"
+#include "backends/common/tc_tile.h"
 #include "kernels/num/philox.h"
 
 Test(tensor_cores, add_as_was_published)

@@ -3,7 +3,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "base/bytes.h"
+#include "foundations/base/bytes.h"
 #include "kernels/num/bits.h"
 #include "kernels/num/philox.h"
 

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/cpu.h"
+#include "foundations/base/cpu.h"
 
 enum test_function {
 #define GM_FUNCTION(name, inputs, result) TEST_##name,

@@ -46,7 +46,7 @@ readelf -h "$gradmill" >/dev/null || fail "the program on the PATH is not the bi
 # The fake Hub serves a tiny Llama under the published model's name.
 base=$dir/hub/HuggingFaceTB/SmolLM2-135M-Instruct
 mkdir -p "$base"
-cp "$sources/tests/text/gpt2.json" "$base/tokenizer.json"
+cp "$sources/tests/foundations/text/gpt2.json" "$base/tokenizer.json"
 cat >"$base/tokenizer_config.json" <<'END'
 {"eos_token": "<|im_end|>", "chat_template": "{% for m in messages %}{{ '<|im_start|>' + m['role'] + '\n' + m['content'] + '<|im_end|>\n' }}{% endfor %}{% if add_generation_prompt %}{{ '<|im_start|>assistant\n' }}{% endif %}"}
 END

@@ -1,4 +1,4 @@
-# A command changes only its own files (src/base/own/own.h), however it ends.
+# A command changes only its own files (src/foundations/base/own/own.h), however it ends.
 gm_test(NAME own_drafts SOURCES test_drafts.c DEPENDS gm_base)
 gm_script_test(NAME own_foreign SCRIPT run.sh ARGS foreign.py $<TARGET_FILE:gradmill> LABELS ci asan)
 if(NOT GM_SANITIZE) # whose runtime has to be loaded first

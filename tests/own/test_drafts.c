@@ -3,8 +3,8 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "base/file.h"
-#include "base/own/draft.h"
+#include "foundations/base/file.h"
+#include "foundations/base/own/draft.h"
 #include "gm_folder.h"
 
 enum { WRITERS = 4, WRITES = 100, SIZE = 4096 };

@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "base/draw.h"
-#include "pool/rules.h"
+#include "features/pool/rules.h"
+#include "foundations/base/draw.h"
 
 enum { TICK_MS = 2000 };
 

@@ -4,7 +4,7 @@
 #ifndef GM_TESTS_SSH_LIFE_MODEL_H
 #define GM_TESTS_SSH_LIFE_MODEL_H
 
-#include "pool/host_life.h"
+#include "features/pool/host_life.h"
 
 enum { NODES_MAX = 3, MINUTE_MS = 60000, LIMIT_MS = 12 * 60 * MINUTE_MS };
 

@@ -1,8 +1,8 @@
 #include <stdio.h>
 
-#include "base/text.h"
+#include "features/pool/ssh/destination.h"
+#include "foundations/base/text.h"
 #include "gm_test.h"
-#include "pool/ssh/destination.h"
 
 static struct gm_ssh_destination destination_parse(const char *text)
 {

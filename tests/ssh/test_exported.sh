@@ -2,7 +2,7 @@
 # Trains a model exported from PyTorch over SSH, so that its frozen tensors go through the tunnel.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
-stored=$(realpath "$(dirname "$0")/../model/exported/tagger")
+stored=$(realpath "$(dirname "$0")/../training/model/exported/tagger")
 hosts_open "$@"
 cp "$stored"/* .
 train_alone job

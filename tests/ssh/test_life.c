@@ -8,10 +8,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "features/pool/rules.h"
 #include "gm_test.h"
 #include "gm_trials.h"
 #include "life_model.h"
-#include "pool/rules.h"
 
 enum { STEPS_MAX = 100000, RECONNECT_MS = 2 * MINUTE_MS, CLOCK_TIMES = 200 };
 

@@ -1,6 +1,6 @@
 """Makes graph1.txz: a folder as gradmill.export writes it, and the hash of the weights that it trains.
 
-It needs PyTorch and the package gradmill. tests/model/compare_exported.py trains the sample again.
+It needs PyTorch and the package gradmill. tests/training/model/compare_exported.py trains the sample again.
 """
 import tarfile
 import tempfile

@@ -1,6 +1,6 @@
 """Makes graph2.txz: an exported folder with all that version 2 adds, and the hash of its result.
 
-It needs PyTorch and the package gradmill. tests/model/compare_exported.py trains the sample again.
+It needs PyTorch and the package gradmill. tests/training/model/compare_exported.py trains the sample again.
 """
 
 import json

@@ -1,6 +1,6 @@
 """Makes graph3.txz: an exported folder whose convolutions are in int8, and its result's hash.
 
-It needs PyTorch and the package gradmill. tests/model/compare_exported.py trains the sample again.
+It needs PyTorch and the package gradmill. tests/training/model/compare_exported.py trains the sample again.
 """
 
 import tarfile

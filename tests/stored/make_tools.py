@@ -1,7 +1,7 @@
 """Makes a stored sample of a GRPO job with tools and its rollouts, using the gradmill package on
 the Python path.
 
-tests/rollout/record.sh repeats the job.
+tests/training/rollout/record.sh repeats the job.
 """
 
 import json
@@ -14,7 +14,7 @@ import tempfile
 import gradmill
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "rollout"))
+sys.path.insert(0, str(HERE.parent / "training/rollout"))
 import tool_model
 from tool_model import call
 

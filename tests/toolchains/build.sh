@@ -29,7 +29,7 @@ older_check() {
     python3 -m venv build-venv # pip finds the fetched compiler without PATH, and brings its own CMake.
     PATH=${PATH#*:} SKBUILD_BUILD_DIR=build-pip build-venv/bin/pip install -q .
     (cd / && "$OLDPWD/build-venv/bin/python" -c 'import gradmill, sys; assert sys.version[:4] == "3.10" and gradmill.devices()')
-    LD_LIBRARY_PATH=build/tests/cuda/fake/lib build-venv/bin/gradmill devices --no-test | grep '^cuda:0' ||
+    LD_LIBRARY_PATH=build/tests/backends/cuda/fake/lib build-venv/bin/gradmill devices --no-test | grep '^cuda:0' ||
         fail "pip has built no CUDA kernels"
 
     # The portable build's kernels must be for the remote host's GPU, not for this machine's.

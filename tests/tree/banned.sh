@@ -40,8 +40,8 @@ conditionals_allowed() {
 self_test() {
     root=$(mktemp -d)
     trap 'rm -rf "$root"' EXIT
-    mkdir -p "$root/src/core" "$root/src/cli" "$root/kernels" "$root/bench" "$root/tests" "$root/packaging"
-    cat >"$root/src/core/good.c" <<'END'
+    mkdir -p "$root/src/foundations/tensors" "$root/src/cli" "$root/kernels" "$root/bench" "$root/tests" "$root/packaging"
+    cat >"$root/src/foundations/tensors/good.c" <<'END'
 /* strcpy(a, b) in prose; never system("x"),
    nor exit(1) over two lines */
 const char *text = "printf(1) \" exp(2)"; // rand()
@@ -51,7 +51,7 @@ END
     echo 'int main(void) { printf("x"); exit(1); }' >"$root/src/cli/main.c"
     banned_check "$root" || { echo "self-test: something allowed was refused"; return 1; }
     while read -r fault; do
-        printf 'const char *a = "/*"; /* " */\n%s\n' "$fault" >"$root/src/core/bad.c"
+        printf 'const char *a = "/*"; /* " */\n%s\n' "$fault" >"$root/src/foundations/tensors/bad.c"
         if banned_check "$root" >/dev/null; then
             echo "self-test: not found: $fault"
             return 1

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The tables of docs/reference/exit-codes.md come from src/base/status.def.
+# The tables of docs/reference/exit-codes.md come from src/foundations/base/status.def.
 #
 #   exit_codes.sh           says how they differ
 #   exit_codes.sh --write   writes them anew
@@ -9,7 +9,7 @@ fresh=$(mktemp)
 trap 'rm -f "$fresh"' EXIT
 
 rows() {
-    sed -n 's/^GM_STATUS(\([A-Z_]*\), \([0-9]*\), \([0-9]*\), "\(.*\)")$/\3\t\1\t\2\t\4/p' src/base/status.def
+    sed -n 's/^GM_STATUS(\([A-Z_]*\), \([0-9]*\), \([0-9]*\), "\(.*\)")$/\3\t\1\t\2\t\4/p' src/foundations/base/status.def
 }
 
 awk -v rows="$(rows | sort -n -k1,1 -k3,3)" '
@@ -26,7 +26,7 @@ awk -v rows="$(rows | sort -n -k1,1 -k3,3)" '
     }
 ' "$page" >"$fresh"
 
-listed=$(grep -c '^GM_STATUS(' src/base/status.def)
+listed=$(grep -c '^GM_STATUS(' src/foundations/base/status.def)
 [ "$(rows | wc -l)" -eq "$listed" ] || { echo "a line of status.def cannot be read"; exit 1; }
 if [ "${1:-}" = --write ]; then
     cp "$fresh" "$page"

@@ -14,7 +14,7 @@ checked=0
 # *_text.h is text that several files include with other macros set; internal to its folder. What is
 # OpenCL C or CUDA and no C is compiled by tests/kernels/test_dialects.sh. Only the build for Windows has windows.h.
 for header in $(find src kernels -name '*.h' ! -name '*_text.h' ! -path 'kernels/groups/*' \
-    ! -path 'src/base/os/windows/*' ! -path 'kernels/vector/*' ! -path 'src/backends/cuda/kernels/*mma.h' \
+    ! -path 'src/foundations/base/os/windows/*' ! -path 'kernels/vector/*' ! -path 'src/backends/cuda/kernels/*mma.h' \
     ! -path src/backends/cuda/kernels/bf16.h ! -path 'src/backends/cuda/kernels/*_tile.h' \
     ! -path src/backends/cuda/kernels/tensor_operand.h ! -path src/backends/cuda/kernels/tensor_codes.h \
     ! -path src/backends/cuda/kernels/tensor_stage.h ! -path src/backends/cuda/kernels/tensor_product_end.h | sort); do

@@ -1,11 +1,4 @@
-# Reads the table of layers.txt, then looks at every #include of the files named as arguments.
-
-function words_into(set, key, text,    i, n, part) {
-    n = split(text, part, /[ \t]+/)
-    for (i = 1; i <= n; i++)
-        if (part[i] != "")
-            set[key, part[i]] = 1
-}
+# Looks at every #include of the files named as arguments. It follows arrows.awk.
 
 # The longest listed folder that holds the path; "" when none does.
 function layer_of(path,    folder) {
@@ -16,7 +9,7 @@ function layer_of(path,    folder) {
     return ""
 }
 
-# True when `target` or a folder above it is among what `key` may include.
+# True when `target` or a folder above it is among the folders of `key`.
 function listed(set, key, target) {
     do
         if ((key, target) in set)
@@ -33,11 +26,10 @@ function fault(text) {
 function quoted_check(target,    to) {
     to = layer_of(target)
     if (target ~ /(^|\/)\.\.?(\/|$)/ || target !~ /\//)
-        fault("\"" target "\": write the whole path, \"layer/file.h\"")
+        fault("\"" target "\": write the whole path, \"area/layer/file.h\"")
     else if (to == "")
         fault("\"" target "\": this folder is no layer of layers.txt")
-    else if (to != from && !((from, to) in may) && !listed(extra, FILENAME, to) &&
-             !((target, from) in opened))
+    else if (!may_use(from, to) && !listed(opened, target, from))
         fault(from " may not include " to " (\"" target "\")")
 }
 
@@ -45,36 +37,6 @@ function library_check(target,    prefix) {
     for (prefix in libraries)
         if (index(target, prefix) == 1 && !listed(users, prefix, from))
             fault("<" target "> belongs to: " libraries[prefix])
-}
-
-BEGIN {
-    while ((getline line < table) > 0) {
-        if (line ~ /^[ \t]*(#|$)/)
-            continue
-        kind = line; sub(/ .*/, "", kind)
-        name = line; sub(/^[a-z]+ +/, "", name); sub(/:.*/, "", name)
-        rest = line; sub(/^[^:]*:/, "", rest)
-        if (kind == "layer") {
-            layers[name] = 1
-            words_into(may, name, rest)
-        } else if (kind == "library") {
-            libraries[name] = rest
-            words_into(users, name, rest)
-        } else if (kind == "header") {
-            words_into(opened, name, rest)
-        } else if (kind == "file") {
-            words_into(extra, name, rest)
-        } else {
-            print table ": cannot read: " line
-            exit_early = 1
-            exit 1
-        }
-    }
-    if (line == "" && length(layers) == 0) {
-        print table ": no layers"
-        exit_early = 1
-        exit 1
-    }
 }
 
 FNR == 1 {
@@ -98,7 +60,4 @@ FNR == 1 {
 # An #include of a macro would pass unseen.
 /^[ \t]*#[ \t]*include[ \t]*[^ \t"<]/ { fault("write out what is included") }
 
-END {
-    if (!exit_early && faults > 0)
-        exit 1
-}
+END { exit faults > 0 }

@@ -10,12 +10,12 @@ here=$(CDPATH='' cd -- "$(dirname "$0")" && pwd)
 # layers_check ROOT TABLE: one line per fault, exit code 1 when there is one.
 layers_check() {
     (cd "$1" && find src kernels -name '*.[ch]' -o -name '*.def' -o -name '*.cl') | sort |
-        (cd "$1" && xargs awk -f "$here/layers.awk" -v table="$2")
+        (cd "$1" && xargs awk -f "$here/arrows.awk" -f "$here/layers.awk" -v table="$2")
 }
 
 # links_check ROOT TABLE: the same for CMake.
 links_check() {
-    (cd "$1" && find src -name CMakeLists.txt | sort | xargs awk -f "$here/links.awk" -v table="$2")
+    (cd "$1" && find src -name CMakeLists.txt | sort | xargs awk -f "$here/arrows.awk" -f "$here/links.awk" -v table="$2")
 }
 
 # internal_check ROOT: a header that says "Internal to this folder" is included only in and below that folder.
@@ -29,42 +29,53 @@ internal_check() (
 self_test() {
     root=$(mktemp -d)
     trap 'rm -rf "$root"' EXIT
-    mkdir -p "$root/src/base" "$root/src/core/ops" "$root/src/worker" "$root/src/broker" \
-        "$root/kernels/num"
-    printf 'layer kernels:\nlayer base:\nlayer core: base kernels\nlayer worker: base core\n' >"$root/table"
-    printf 'layer broker: base core\nlibrary nng/: worker\nfile src/broker/odd.c: worker\n' >>"$root/table"
-    printf 'header broker/open.h: worker\nlayer core/run: core\n' >>"$root/table"
-    printf '#include "broker/open.h"\n' >"$root/src/worker/v.c"
-    printf '#include "base/a.h"\n#include <stdio.h>\n' >"$root/src/base/a.c"
-    printf '#include "core/ops/b.h"\n#include "base/a.h"\n' >"$root/src/core/ops/b.c"
-    printf '#include "worker/w.h"\n' >"$root/src/broker/odd.c"
-    printf '#include <nng/nng.h>\n' >"$root/src/worker/w.c"
-    printf '#include "kernels/num/exp.h"\n' >"$root/src/core/c.c"
+    cd "$root"
+    mkdir -p src/low/base src/low/tensors/ops src/low/cpu src/roles/worker src/roles/broker src/cli kernels/num
+    cat >table <<'END'
+area kernels:
+area low: kernels
+    layer base:
+    layer tensors: base
+    layer tensors/run: tensors
+    private cpu: base
+    layer .: cpu
+area roles: low
+    layer worker:
+    layer broker:
+area cli: roles
+header roles/broker/open.h: roles/worker
+library nng/: roles/worker
+END
+    printf '#include "low/base/a.h"\n#include <stdio.h>\n' >src/low/base/a.c
+    printf '#include "low/tensors/ops/b.h"\n#include "low/base/a.h"\n#include "kernels/num/exp.h"\n' >src/low/tensors/ops/b.c
+    printf '#include "low/cpu/c.h"\n' >src/low/registry.c
+    printf '#include "roles/broker/open.h"\n#include "low/registry.h"\n#include <nng/nng.h>\n' >src/roles/worker/w.c
+    printf '#include "roles/worker/w.h"\n' >src/cli/main.c
     layers_check "$root" "$root/table" || { echo "self-test: an allowed include was refused"; return 1; }
     # Each of these alone must be found.
-    for fault in 'src/base/x.c:"core/b.h"' 'src/worker/x.c:"broker/b.h"' 'src/broker/x.c:"worker/w.h"' \
-        'src/broker/x.c:<nng/nng.h>' 'kernels/num/x.h:"base/a.h"' 'src/core/x.c:"../worker/w.h"' \
-        'src/core/x.c:"broker/open.h"' 'src/worker/x.c:"core/run/r.h"' \
-        'src/core/x.c:"local.h"' 'src/core/x.c:"nowhere/b.h"' 'src/base/x.c:"kernels/num/exp.h"'; do
-        file=$root/${fault%%:*}
-        printf '#  include %s\n' "${fault#*:}" >"$file"
+    for fault in 'src/low/base/x.c:"low/tensors/b.h"' 'src/roles/worker/x.c:"roles/broker/b.h"' \
+        'src/roles/broker/x.c:"roles/worker/w.h"' 'src/roles/broker/x.c:<nng/nng.h>' 'kernels/num/x.h:"low/base/a.h"' \
+        'src/low/tensors/x.c:"../base/a.h"' 'src/low/tensors/x.c:"roles/broker/open.h"' \
+        'src/low/tensors/x.c:"low/tensors/run/r.h"' 'src/low/tensors/x.c:"local.h"' 'src/cli/x.c:"nowhere/b.h"' \
+        'src/cli/x.c:"roles/nowhere/b.h"' 'src/roles/x.c:<stdio.h>' 'src/cli/x.c:"low/base/a.h"' \
+        'src/roles/worker/x.c:"kernels/num/exp.h"' 'src/roles/worker/x.c:"low/cpu/c.h"'; do
+        printf '#  include %s\n' "${fault#*:}" >"${fault%%:*}"
         if layers_check "$root" "$root/table" >/dev/null; then
             echo "self-test: not found: $fault"
             return 1
         fi
-        rm "$file"
+        rm "${fault%%:*}"
     done
-    printf '/* Internal to\n   this folder. */\n' >"$root/src/base/a.h"
+    printf '/* Internal to\n   this folder. */\n' >src/low/base/a.h
     if internal_check "$root" >/dev/null; then
-        echo "self-test: not found: core includes an internal header of base"
+        echo "self-test: not found: tensors includes an internal header of base"
         return 1
     fi
-    mkdir -p "$root/src/links"
-    printf 'gm_library(NAME gm_base FOLDER base\n  SOURCES a.c)\n' >"$root/src/links/CMakeLists.txt"
-    printf 'gm_library(NAME gm_core FOLDER core # gm_worker\n  DEPENDS gm_base)\n' >>"$root/src/links/CMakeLists.txt"
+    printf 'gm_library(NAME gm_base FOLDER low/base\n  SOURCES a.c)\n' >src/CMakeLists.txt
+    printf 'gm_library(NAME gm_tensors FOLDER low/tensors # gm_worker\n  DEPENDS gm_base)\n' >>src/CMakeLists.txt
     links_check "$root" "$root/table" || { echo "self-test: an allowed link was refused"; return 1; }
-    printf 'gm_library(NAME gm_worker FOLDER worker)\ngm_library(NAME gm_x FOLDER broker\n  DEPENDS gm_base\n  PRIVATE gm_worker)\n' \
-        >>"$root/src/links/CMakeLists.txt"
+    printf 'gm_library(NAME gm_worker FOLDER roles/worker)\n' >>src/CMakeLists.txt
+    printf 'gm_library(NAME gm_x FOLDER roles/broker\n  DEPENDS gm_base\n  PRIVATE gm_worker)\n' >>src/CMakeLists.txt
     if links_check "$root" "$root/table" >/dev/null; then
         echo "self-test: not found: the broker links the worker"
         return 1

@@ -1,21 +1,7 @@
-# Reads layers.txt, then the CMakeLists.txt files named as arguments, and checks what every
-# gm_library links: a layer that links another can include it, so the compiler keeps the arrows only
-# as long as these lines do.
+# Checks what every gm_library links in the CMakeLists.txt files named as arguments. A layer that links another can include
+# it, so the compiler keeps the arrows only as long as these lines do. It follows arrows.awk.
 
-BEGIN {
-    while ((getline line < table) > 0) {
-        if (line !~ /^layer /)
-            continue
-        split(line, half, ":")
-        name = half[1]
-        sub(/^layer +/, "", name)
-        n = split(half[2], word, /[ \t]+/)
-        for (i = 1; i <= n; i++)
-            if (word[i] != "")
-                may[name, word[i]] = 1
-    }
-    folder["gm_kernels"] = "kernels"
-}
+BEGIN { folder["gm_kernels"] = "kernels" }
 
 FNR == 1 { open = 0 }
 { sub(/#.*/, "") }
@@ -41,6 +27,13 @@ function library_read(text,    n, i, word, name) {
         }
 }
 
+function has_header_for(to, from,    key, part) {
+    for (key in opened)
+        if (split(key, part, SUBSEP) && part[2] == from && index(part[1], to "/") == 1)
+            return 1
+    return 0
+}
+
 END {
     for (i = 1; i <= links; i++) {
         from = folder[link_from[i]]
@@ -48,7 +41,7 @@ END {
         if (to == "") {
             printf "%s links %s, which is no layer\n", link_from[i], link_to[i]
             faults++
-        } else if (from != to && !((from, to) in may)) {
+        } else if (!may_use(from, to) && !has_header_for(to, from)) {
             printf "%s (%s) may not link %s (%s)\n", link_from[i], from, link_to[i], to
             faults++
         }

@@ -13,10 +13,10 @@ set_target_properties(fake_pdh PROPERTIES PREFIX "" OUTPUT_NAME pdh)
 set_target_properties(windows_wddm fake_pdh PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/wddm)
 add_dependencies(windows_wddm fake_pdh)
 set_property(TEST windows_wddm APPEND PROPERTY ENVIRONMENT WINEDLLOVERRIDES=pdh=n)
-gm_test(NAME windows_os SOURCES ../base/test_os.c ../base/test_os_names.c DEPENDS gm_base)
+gm_test(NAME windows_os SOURCES ../foundations/base/test_os.c ../foundations/base/test_os_names.c DEPENDS gm_base)
 gm_test(NAME windows_files SOURCES test_files.c DEPENDS gm_base)
 gm_test(NAME windows_processes SOURCES test_processes.c DEPENDS gm_base)
-gm_test(NAME windows_foreign SOURCES test_foreign.c DEPENDS gm_train)
+gm_test(NAME windows_foreign SOURCES test_foreign.c DEPENDS gm_trainer)
 
 # zip_story(NAME SCRIPT [ARGS...] LABELS ...) adds a script test whose first arguments are the
 # Windows zip and a Linux build of the same sources.
@@ -26,7 +26,7 @@ function(zip_story name script)
   gm_script_test(NAME windows_${name} SCRIPT ${script} ARGS ${GM_WINDOWS_ZIP} ${GM_LINUX_PROGRAM} ${ARGN})
 endfunction()
 
-add_subdirectory(../cuda/fake fake)
+add_subdirectory(../backends/cuda/fake fake)
 
 zip_story(market market.sh LABELS ci_once)
 zip_story(unanswered unanswered.sh LABELS ci_once)

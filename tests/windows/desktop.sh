@@ -4,7 +4,7 @@
 #
 #   desktop_open ZIP LINUX-PROGRAM DESK
 . tests/e2e/market.sh
-. tests/limits/machine.sh
+. tests/roles/limits/machine.sh
 . tests/windows/zip.sh
 green=2ea043 blue=3b82f6 grey=8b949e amber=d29922 red=e5484d
 

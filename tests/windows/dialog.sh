@@ -4,7 +4,7 @@
 #
 #   dialog.sh ZIP LINUX-PROGRAM DESK FAKE-LAPTOP
 . tests/windows/desktop.sh
-. tests/service/laptop.sh
+. tests/features/service/laptop.sh
 desktop_open "$@"
 laptop_gpus "$4" "$unpacked"
 

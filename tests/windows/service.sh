@@ -5,7 +5,7 @@
 #
 #   service.sh ZIP LINUX-PROGRAM DESK FAKE-LAPTOP
 . tests/windows/desktop.sh
-. tests/service/laptop.sh
+. tests/features/service/laptop.sh
 desktop_open "$@"
 laptop_gpus "$4" "$unpacked"
 # The tray's process outlives its icon by a moment.

@@ -1,11 +1,11 @@
 /* Tests what is specific to files on Windows: the spelling of paths, files that other programs hold
-   open, and ACLs. The tests of tests/base run on Windows too. */
-#include "base/os_fixture.h"
+   open, and ACLs. The tests of tests/foundations/base run on Windows too. */
+#include "foundations/base/os_fixture.h"
 
 #include <pthread.h>
 
-#include "base/os/channel.h"
-#include "base/os/windows/native.h"
+#include "foundations/base/os/channel.h"
+#include "foundations/base/os/windows/native.h"
 
 #include <aclapi.h>
 #include <sddl.h>

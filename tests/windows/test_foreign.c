@@ -1,9 +1,9 @@
 /* Checks that an untrusted result cannot make Windows contact a server through a UNC path. None of
    these paths is ever opened. */
-#include "model/pretrained.h"
-#include "train/result/result_job.h"
+#include "training/model/pretrained.h"
+#include "training/trainer/result/result_job.h"
 
-#include "base/os_fixture.h"
+#include "foundations/base/os_fixture.h"
 
 Test(foreign, an_adapters_base_may_be_on_a_drive_but_not_on_a_server)
 {

@@ -4,8 +4,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/cpu.h"
-#include "base/os/windows/fused.h"
+#include "foundations/base/cpu.h"
+#include "foundations/base/os/windows/fused.h"
 #include "gm_test.h"
 
 enum { ROUNDS = 2000000 };

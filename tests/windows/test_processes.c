@@ -1,17 +1,17 @@
 /* Tests child processes, stop requests, the console, DLL loading and sockets on Windows. The child
    is this program itself, in the role that its first argument names. */
-#include "base/os_fixture.h"
+#include "foundations/base/os_fixture.h"
 
 #include <winsock2.h>
 #include <ws2tcpip.h>
 
-#include "base/os/child.h"
-#include "base/os/clock.h"
-#include "base/os/library.h"
-#include "base/os/process.h"
-#include "base/os/socket.h"
-#include "base/os/stop.h"
-#include "base/os/windows/native.h"
+#include "foundations/base/os/child.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/base/os/library.h"
+#include "foundations/base/os/process.h"
+#include "foundations/base/os/socket.h"
+#include "foundations/base/os/stop.h"
+#include "foundations/base/os/windows/native.h"
 
 enum { FLOOD_BYTES = 1 << 20, WAIT_MS = 1000 };
 

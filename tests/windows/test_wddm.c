@@ -10,10 +10,10 @@
 #include <objbase.h>
 #include <setupapi.h>
 
-#include "base/text.h"
+#include "foundations/base/text.h"
 #include "gm_test.h"
-#include "hw/memory.h"
-#include "limits/server/rivals.h"
+#include "roles/limits/server/rivals.h"
+#include "training/hw/memory.h"
 
 #define MIB (UINT64_C(1) << 20)
 

@@ -5,8 +5,8 @@
 
 #include "backends/cpu/device.h"
 #include "backends/cpu/finite.h"
-#include "base/mem.h"
-#include "base/os/memory.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/memory.h"
 
 enum {
     ALIGN_BYTES = 64,

@@ -9,9 +9,9 @@
 #include "backends/cpu/device.h"
 #include "backends/cpu/memory.h"
 #include "backends/cpu/topology.h"
-#include "base/mem.h"
-#include "base/os/file.h"
-#include "base/os/machine.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/file.h"
+#include "foundations/base/os/machine.h"
 
 static void cpu_close(struct gm_device *device)
 {

@@ -2,7 +2,7 @@
 #ifndef GM_CPU_CPU_H
 #define GM_CPU_CPU_H
 
-#include "backend/backend.h"
+#include "backends/common/backend.h"
 
 extern const struct gm_backend gm_backend_cpu;
 

@@ -2,8 +2,8 @@
 #ifndef GM_CPU_DEVICE_H
 #define GM_CPU_DEVICE_H
 
-#include "backend/backend.h"
-#include "backend/host_memory.h"
+#include "backends/common/backend.h"
+#include "backends/common/host_memory.h"
 #include "backends/cpu/ops.h"
 
 struct gm_cpu_device {
@@ -45,7 +45,7 @@ struct gm_cpu_buffer {
     struct gm_cpu_memory memory;
 };
 
-/* ---- the device's operations (backend/backend.h) ---- */
+/* ---- the device's operations (backends/common/backend.h) ---- */
 
 enum gm_status gm_cpu_buffer_new(struct gm_device *device, uint64_t size_bytes,
                                  struct gm_buffer **out, struct gm_error *err);

@@ -2,7 +2,7 @@
 #ifndef GM_CPU_FUSE_H
 #define GM_CPU_FUSE_H
 
-#include "backend/fusion.h"
+#include "backends/common/fusion.h"
 #include "backends/cpu/ops.h"
 
 /* Those of gm_fusions_find that this level runs as one; the reference runs none. */

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "backends/cpu/gemm/gemm_level.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 
 enum {
     LINES = GM_INT8_LINES,

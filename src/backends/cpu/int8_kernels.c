@@ -3,7 +3,7 @@
    in memory, so every loop over them is vectorized. */
 #include <string.h>
 
-#include "backend/cpu_level.h"
+#include "backends/common/cpu_level.h"
 #include "backends/cpu/int8.h"
 #include "backends/cpu/int8_dot.h"
 

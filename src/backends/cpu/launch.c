@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 enum {
     /* Less work than this for each thread, and in all, is done here: others would first have to

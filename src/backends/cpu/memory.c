@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
-#include "base/os/file.h"
-#include "base/os/machine.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/file.h"
+#include "foundations/base/os/machine.h"
 
 enum { PATH_SIZE = 1024, FILE_SIZE = 32, LINE_SIZE = 96 };
 

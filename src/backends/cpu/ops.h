@@ -4,8 +4,8 @@
 #ifndef GM_CPU_OPS_H
 #define GM_CPU_OPS_H
 
-#include "backend/cpu_kernel.h"
-#include "backend/lower/lower.h"
+#include "backends/common/cpu_kernel.h"
+#include "backends/common/lower/lower.h"
 #include "backends/cpu/gemm/gemm.h"
 #include "backends/cpu/pool.h"
 #include "kernels/num/tc.h"

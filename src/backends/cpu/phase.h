@@ -6,7 +6,7 @@
 
 #include <stddef.h>
 
-#include "base/size.h"
+#include "foundations/base/size.h"
 #include "kernels/num/window.h"
 
 /* One axis of the windows. Row i of the phase is row `first + i * spread` of the result, and its

@@ -8,11 +8,11 @@
 
 #include "backends/cpu/pool_halt.h"
 #include "backends/cpu/topology.h"
-#include "base/fpmode.h"
-#include "base/guest.h"
-#include "base/mem.h"
-#include "base/os/memory.h"
-#include "base/os/thread.h"
+#include "foundations/base/fpmode.h"
+#include "foundations/base/guest.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/memory.h"
+#include "foundations/base/os/thread.h"
 
 /* The state word: the job's number in the high half, a bit that says whether workers may still
    join it, and how many are in it. A worker joins by compare and swap, so that one that wakes late

@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "base/status.h"
+#include "foundations/base/status.h"
 
 struct gm_pool;
 

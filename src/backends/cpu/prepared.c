@@ -9,9 +9,9 @@
 #include "backends/cpu/gemm/gemm_level.h"
 #include "backends/cpu/pool_halt.h"
 #include "backends/cpu/trace.h"
-#include "base/fpmode.h"
-#include "base/mem.h"
-#include "base/os/clock.h"
+#include "foundations/base/fpmode.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/clock.h"
 
 struct cpu_prepared {
     struct gm_prepared base; /* first */

@@ -1,9 +1,10 @@
 /* Rounding, tried on every thread: its mode is the thread's own, and a library in this process may
-   have changed it. What does not depend on the thread is tried by backend/selftest/selftest.c. */
+   have changed it. What does not depend on the thread is tried by
+   backends/common/selftest/selftest.c. */
 #include <stdatomic.h>
 #include <string.h>
 
-#include "backend/selftest/selftest.h"
+#include "backends/common/selftest/selftest.h"
 #include "backends/cpu/device.h"
 
 enum { COUNT = 1024 };

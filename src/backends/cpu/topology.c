@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/os/file.h"
+#include "foundations/base/os/file.h"
 
 enum { PATH_SIZE = 4096, LINE_SIZE = 128 };
 

@@ -6,7 +6,7 @@
 #include <hwloc.h>
 #include <stddef.h>
 
-#include "base/status.h"
+#include "foundations/base/status.h"
 
 struct gm_cpu_topology {
     hwloc_topology_t hwloc;

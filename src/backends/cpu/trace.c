@@ -3,9 +3,9 @@
 #include <assert.h>
 #include <stdatomic.h>
 
-#include "trust/merkle/blob_tree.h"
-#include "trust/merkle/opening.h"
-#include "trust/merkle/root.h"
+#include "foundations/trust/merkle/blob_tree.h"
+#include "foundations/trust/merkle/opening.h"
+#include "foundations/trust/merkle/root.h"
 
 enum {
     PART_TILES_MIN = 64, /* about ten microseconds: less is not worth waking a thread */

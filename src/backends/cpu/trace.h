@@ -6,7 +6,7 @@
 
 #include "backends/cpu/device.h"
 #include "backends/cpu/fuse.h"
-#include "trust/merkle/tile.h"
+#include "foundations/trust/merkle/tile.h"
 
 struct gm_cpu_trace {
     const struct gm_plan *plan; /* not owned */

@@ -5,7 +5,7 @@
 #include "backends/cuda/device.h"
 #include "backends/cuda/fuse/batch.h"
 #include "backends/cuda/launch.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 static enum gm_status clear(struct gm_cuda_device *device, struct gm_cuda_buffer *buffer,
                             struct gm_error *err)

@@ -2,7 +2,7 @@
 #ifndef GM_CUDA_CUDA_H
 #define GM_CUDA_CUDA_H
 
-#include "backend/backend.h"
+#include "backends/common/backend.h"
 
 extern const struct gm_backend gm_backend_cuda;
 

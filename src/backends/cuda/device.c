@@ -5,14 +5,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "backend/share.h"
+#include "backends/common/share.h"
 #include "backends/cuda/api/api_nvml.h"
 #include "backends/cuda/fast.h"
 #include "backends/cuda/image.h"
 #include "backends/cuda/inventory.h"
 #include "backends/cuda/kernels/tensor_attention.h"
 #include "backends/cuda/launch.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 enum { VERSION_CHARS = 80 };
 
@@ -272,7 +272,7 @@ static enum gm_status start(struct gm_cuda_device *device, const struct gm_devic
     size_t free_bytes = 0, total_bytes = 0;
     GM_CU_TRY(err, device, cuMemGetInfo_v2, &free_bytes, &total_bytes);
     /* An integrated GPU's free memory leaves out the page cache, which gives way, so its limit
-       comes from the available RAM (device/room.c). */
+       comes from the available RAM (device_choice/room.c). */
     if (options->memory_bytes_max != 0)
         device->info.memory_bytes = options->memory_bytes_max;
     else if (device->info.discrete)

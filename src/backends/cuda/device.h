@@ -10,10 +10,10 @@
 #ifndef GM_CUDA_DEVICE_H
 #define GM_CUDA_DEVICE_H
 
-#include "backend/backend.h"
-#include "backend/host_memory.h"
-#include "backend/kernel.h"
-#include "backend/tuning.h"
+#include "backends/common/backend.h"
+#include "backends/common/host_memory.h"
+#include "backends/common/kernel.h"
+#include "backends/common/tuning.h"
 #include "backends/cuda/api/api_driver.h"
 
 enum {
@@ -203,7 +203,7 @@ enum gm_status gm_cuda_download_columns(struct gm_cuda_device *device, unsigned 
                                         const struct gm_columns *columns, void *target,
                                         struct gm_error *err) GM_MUST_USE;
 
-/* ---- the device's operations (backend/backend.h) ---- */
+/* ---- the device's operations (backends/common/backend.h) ---- */
 
 enum gm_status gm_cuda_open(const struct gm_device_info *info,
                             const struct gm_device_options *options, struct gm_device **out,

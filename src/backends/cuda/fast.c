@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "backends/cuda/fast_device.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 static const double TERMS_TIMED_MIN = 0x1p33; /* some 20 us of a large GPU */
 

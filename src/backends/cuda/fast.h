@@ -4,7 +4,7 @@
 #ifndef GM_CUDA_FAST_H
 #define GM_CUDA_FAST_H
 
-#include "backend/steps.h"
+#include "backends/common/steps.h"
 #include "backends/cuda/values.h"
 
 enum { GM_CUDA_WORKSPACE_BYTES = 32 << 20 };

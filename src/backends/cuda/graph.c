@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "backends/cuda/prepared.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 enum {
     /* The driver does not tell what a node takes. These figures are from NVIDIA/cccl #3768, and

@@ -3,7 +3,7 @@
 #include "backends/cuda/values.h"
 
 #include "backends/cuda/prepared.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 static const struct gm_cuda_half_kernel KERNELS[] = {
 #define GM_CUDA_HALVES(exact, special, inputs, outputs, kind)                                      \

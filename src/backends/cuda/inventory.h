@@ -2,7 +2,7 @@
 #ifndef GM_CUDA_INVENTORY_H
 #define GM_CUDA_INVENTORY_H
 
-#include "backend/backend.h"
+#include "backends/common/backend.h"
 #include "backends/cuda/api/api_driver.h"
 
 enum gm_status gm_cuda_device_count(const struct gm_cuda_driver *driver, int *out,

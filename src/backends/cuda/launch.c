@@ -4,8 +4,8 @@
 
 #include "backends/cuda/kernels/tensor_attention.h"
 #include "backends/cuda/kernels/tensor_warpgroups.h"
-#include "base/mem.h"
-#include "base/os/clock.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/clock.h"
 
 /* Large blocks start faster; but few items, each with much to do, had better be spread over the
    whole device. */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/os/library.h"
+#include "foundations/base/os/library.h"
 
 enum { PATH_CHARS = 128 };
 

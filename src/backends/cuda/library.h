@@ -2,7 +2,7 @@
 #ifndef GM_CUDA_LIBRARY_H
 #define GM_CUDA_LIBRARY_H
 
-#include "base/os/library.h"
+#include "foundations/base/os/library.h"
 
 /* The versions of cuBLASLt that are tried, for messages. */
 #define GM_CUDA_LT_NAMES                                                                           \

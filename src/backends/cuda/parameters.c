@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "backends/cuda/prepared.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 enum { SUM_PARAMS = 2 }; /* as in halves.def */
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "backends/cuda/prepared.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 /* ---- how much memory, and where ---- */
 

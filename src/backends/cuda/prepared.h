@@ -2,7 +2,7 @@
 #ifndef GM_CUDA_PREPARED_H
 #define GM_CUDA_PREPARED_H
 
-#include "backend/steps.h"
+#include "backends/common/steps.h"
 #include "backends/cuda/fast.h"
 #include "backends/cuda/fuse/fuse.h"
 #include "backends/cuda/launch.h"

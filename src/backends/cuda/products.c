@@ -4,7 +4,7 @@
    So y = a . b is asked for as y^T = b^T . a^T, with b as its first operand. */
 #include "backends/cuda/products.h"
 
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 /* A single product goes over whole eights wherever there is room for what is too much: that is what
    the fast ways of the library want, of columns, rows and the length of sums. What operands have

@@ -2,9 +2,9 @@
 #include <assert.h>
 #include <string.h>
 
-#include "backend/lower/lower_hash.h"
+#include "backends/common/lower/lower_hash.h"
 #include "backends/cuda/prepared.h"
-#include "base/os/clock.h"
+#include "foundations/base/os/clock.h"
 
 /* ---- one run ---- */
 

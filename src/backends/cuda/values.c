@@ -1,7 +1,7 @@
 #include "backends/cuda/values.h"
 
-#include "base/mem.h"
-#include "core/plan_fit.h"
+#include "foundations/base/mem.h"
+#include "foundations/tensors/plan_fit.h"
 
 static const uint32_t NO_BLOCK = UINT32_MAX;
 enum { HALF_BYTES = 2, FLOAT_BYTES = 4 };

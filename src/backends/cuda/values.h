@@ -11,7 +11,7 @@
 #ifndef GM_CUDA_VALUES_H
 #define GM_CUDA_VALUES_H
 
-#include "backend/steps.h"
+#include "backends/common/steps.h"
 #include "backends/cuda/device.h"
 
 struct gm_cuda_value {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "backends/cuda/products.h"
-#include "base/os/clock.h"
+#include "foundations/base/os/clock.h"
 
 enum {
     RUNS = 8,         /* that are timed together */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/os/library.h"
+#include "foundations/base/os/library.h"
 
 #define LOADER_NAME GM_LIBRARY_NAME("libOpenCL.so.1", "OpenCL.dll")
 

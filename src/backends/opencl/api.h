@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/status.h"
+#include "foundations/base/status.h"
 
 struct gm_cl_platform;
 struct gm_cl_device;

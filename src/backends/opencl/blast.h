@@ -8,7 +8,7 @@
 #include <stddef.h>
 
 #include "backends/opencl/api.h"
-#include "core/program.h"
+#include "foundations/tensors/program.h"
 
 struct gm_opencl_blast {
     /* As CLBlastSgemm, CLBlastSgemmStridedBatched, CLBlastClearCache of clblast_c.h; the first is

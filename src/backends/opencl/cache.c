@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/file.h"
-#include "base/mem.h"
-#include "base/os/machine.h"
-#include "trust/blake3/blake3.h"
+#include "foundations/base/file.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/machine.h"
+#include "foundations/trust/blake3/blake3.h"
 
 /* magic, key, hash of the program, program */
 static const char MAGIC[8] = {'G', 'M', 'C', 'L', 0, 0, 0, 1};

@@ -5,8 +5,8 @@
 #ifndef GM_OPENCL_CACHE_H
 #define GM_OPENCL_CACHE_H
 
-#include "base/bytes.h"
-#include "trust/hash.h"
+#include "foundations/base/bytes.h"
+#include "foundations/trust/hash.h"
 
 enum { GM_OPENCL_CACHE_BYTES_MAX = 64 << 20 };
 

@@ -3,10 +3,10 @@
 #ifndef GM_OPENCL_DEVICE_H
 #define GM_OPENCL_DEVICE_H
 
-#include "backend/backend.h"
-#include "backend/host_memory.h"
-#include "backend/kernel.h"
-#include "backend/tuning.h"
+#include "backends/common/backend.h"
+#include "backends/common/host_memory.h"
+#include "backends/common/kernel.h"
+#include "backends/common/tuning.h"
 #include "backends/opencl/api.h"
 #include "backends/opencl/blast.h"
 #include "backends/opencl/probe.h"
@@ -153,7 +153,7 @@ enum gm_status gm_opencl_range(const struct gm_opencl_device *device, struct gm_
                                enum gm_kernel id, uint64_t count, uint64_t rows,
                                struct gm_opencl_range *out, struct gm_error *err) GM_MUST_USE;
 
-/* ---- the device's operations (backend/backend.h) ---- */
+/* ---- the device's operations (backends/common/backend.h) ---- */
 
 enum gm_status gm_opencl_buffer_new(struct gm_device *device, uint64_t size_bytes,
                                     struct gm_buffer **out, struct gm_error *err);

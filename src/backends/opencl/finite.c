@@ -1,6 +1,6 @@
 /* Whether a buffer is finite throughout, looked at on the device. */
 #include "backends/opencl/device.h"
-#include "base/os/clock.h"
+#include "foundations/base/os/clock.h"
 
 static enum gm_status finite_init(struct gm_opencl_device *device, struct gm_error *err)
 {

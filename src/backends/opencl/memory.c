@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "backends/opencl/device.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 enum { SIZE_BYTES_MIN = 4 }; /* OpenCL has no empty memory */
 

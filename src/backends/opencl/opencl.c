@@ -7,7 +7,7 @@
 #include "backends/opencl/cache.h"
 #include "backends/opencl/device.h"
 #include "backends/opencl/tuning.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 /* Frees what there is of a device that may be half made. */
 static void opencl_close(struct gm_device *device)

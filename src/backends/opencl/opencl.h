@@ -8,7 +8,7 @@
 #ifndef GM_OPENCL_OPENCL_H
 #define GM_OPENCL_OPENCL_H
 
-#include "backend/backend.h"
+#include "backends/common/backend.h"
 
 extern const struct gm_backend gm_backend_opencl;
 

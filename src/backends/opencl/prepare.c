@@ -2,7 +2,7 @@
 #include <assert.h>
 
 #include "backends/opencl/prepared.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 static struct gm_opencl_device *device_of(const struct gm_opencl_prepared *p)
 {

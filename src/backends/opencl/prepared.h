@@ -3,7 +3,7 @@
 #ifndef GM_OPENCL_PREPARED_H
 #define GM_OPENCL_PREPARED_H
 
-#include "backend/steps.h"
+#include "backends/common/steps.h"
 #include "backends/opencl/device.h"
 
 /* An argument that is another buffer in every run. */

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
-#include "core/plan.h"
+#include "foundations/base/mem.h"
+#include "foundations/tensors/plan.h"
 
 enum {
     PLATFORMS_MAX = 16,

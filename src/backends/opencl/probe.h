@@ -2,7 +2,7 @@
 #ifndef GM_OPENCL_PROBE_H
 #define GM_OPENCL_PROBE_H
 
-#include "backend/backend.h"
+#include "backends/common/backend.h"
 #include "backends/opencl/api.h"
 
 struct gm_opencl_found {

@@ -6,8 +6,8 @@
 
 #include "backends/opencl/cache.h"
 #include "backends/opencl/device.h"
-#include "base/mem.h"
-#include "trust/blake3/blake3.h"
+#include "foundations/base/mem.h"
+#include "foundations/trust/blake3/blake3.h"
 
 enum { TEXT_BYTES_MAX = 4 << 20, LOG_CHARS_MAX = 300 };
 

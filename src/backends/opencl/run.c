@@ -2,7 +2,7 @@
 #include <assert.h>
 
 #include "backends/opencl/prepared.h"
-#include "base/os/clock.h"
+#include "foundations/base/os/clock.h"
 
 /* What a run was given; the buffers it asks for become part of its work. */
 struct given {

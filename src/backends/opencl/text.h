@@ -3,8 +3,8 @@
 #ifndef GM_OPENCL_TEXT_H
 #define GM_OPENCL_TEXT_H
 
-#include "backend/kernel.h"
-#include "base/bytes.h"
+#include "backends/common/kernel.h"
+#include "foundations/base/bytes.h"
 
 enum { GM_OPENCL_TEXTS_MAX = 256 };
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "backends/opencl/device.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 enum { PIECE_BYTES = 4 << 20, PIECE_BYTES_CPU = 64 << 10 };
 

@@ -2,7 +2,7 @@
 #ifndef GM_OPENCL_TUNING_H
 #define GM_OPENCL_TUNING_H
 
-#include "backend/tuning.h"
+#include "backends/common/tuning.h"
 
 /* `native`: floats in the device's own vectors, 0 where it does not say. Sets what the table holds;
    kind and compute_units are the caller's. */

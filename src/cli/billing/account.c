@@ -5,17 +5,17 @@
 #include <string.h>
 
 #include "api/market_options.h"
-#include "base/buf_print.h"
-#include "base/plain_text.h"
-#include "base/text.h"
-#include "billing/earnings_view.h"
-#include "billing/notices.h"
-#include "billing/payment_file.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
 #include "cli/provider/worker_folder.h"
 #include "cli/verb.h"
-#include "trust/token/token_posting.h"
+#include "features/billing/earnings_view.h"
+#include "features/billing/notices.h"
+#include "features/billing/payment_file.h"
+#include "foundations/base/buf_print.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
+#include "foundations/trust/token/token_posting.h"
 
 #define BALANCE_ROW "%16s %16s %16s %12s  %s%s%s\n"
 

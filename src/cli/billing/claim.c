@@ -2,10 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
 #include "cli/json_print.h"
 #include "cli/verb.h"
-#include "settlement/contract.h"
+#include "foundations/base/mem.h"
+#include "foundations/settlement/contract.h"
 
 /* Prints what can be claimed. `data` is the transaction's call data, or NULL if there is nothing to
    claim. */

@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "api/market_options.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
 #include "cli/verb.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 static enum gm_status credits_move(struct gm_broker_call *buyer)
 {

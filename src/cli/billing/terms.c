@@ -2,13 +2,13 @@
 #include <stdio.h>
 
 #include "api/market_options.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
 #include "cli/provider/worker_folder.h"
 #include "cli/verb.h"
 #include "cli/verify/verify_print.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 static double ppm_field_percent(const gradmill_record *record, const char *ppm)
 {

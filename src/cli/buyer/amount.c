@@ -2,10 +2,10 @@
 
 #include <stdio.h>
 
-#include "base/os/clock.h"
-#include "base/os/machine.h"
-#include "base/text.h"
 #include "cli/progress.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/base/os/machine.h"
+#include "foundations/base/text.h"
 
 enum { QUIET_MS = 1000, TERMINAL_MS = 100, LINES_MS = 5000 };
 

@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "api/market_options.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/json_print.h"
 #include "cli/provider/worker_folder.h"
-#include "pool/folder.h"
+#include "features/pool/folder.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 bool gm_event_is(const gradmill_record *event, const char *name)
 {

@@ -3,9 +3,9 @@
 #ifndef GM_CLI_BUYER_BROKER_CALL_H
 #define GM_CLI_BUYER_BROKER_CALL_H
 
-#include "buyer/settings.h"
 #include "cli/buyer/amount.h"
 #include "cli/call.h"
+#include "features/buying/settings.h"
 
 struct gm_broker_call {
     /* This must come first, since callbacks cast between the two structs. */

@@ -1,10 +1,10 @@
 /* gradmill explain: why a job waits, a lease was not paid, or a worker is idle. */
 #include <stdio.h>
 
-#include "base/plain_text.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/json_print.h"
 #include "cli/verb.h"
+#include "foundations/base/plain_text.h"
 
 static enum gm_status explanation_show(struct gm_broker_call *buyer)
 {

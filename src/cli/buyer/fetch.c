@@ -3,13 +3,13 @@
 #include <stdio.h>
 
 #include "api/market_options.h"
-#include "buyer/settings.h"
 #include "cli/buyer/result.h"
 #include "cli/buyer/watch.h"
 #include "cli/figure.h"
 #include "cli/local/stoppable.h"
 #include "cli/verb.h"
-#include "client/assurance.h"
+#include "features/buying/settings.h"
+#include "roles/client/assurance.h"
 
 static void state_print(const struct gm_args *args, const gradmill_record *taken, bool json)
 {

@@ -1,14 +1,14 @@
 /* gradmill offers: lists the devices that buyers can rent at a broker. */
 #include <stdio.h>
 
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
 #include "cli/hardware/bench_print.h"
 #include "cli/provider/worker_folder.h"
 #include "cli/verb.h"
-#include "hw/figure.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
+#include "training/hw/figure.h"
 
 static void sites_print(const json_t *sites)
 {

@@ -1,12 +1,12 @@
 /* gradmill share: buyers' weights, usage and quotas. */
 #include <stdio.h>
 
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
 #include "cli/json_print.h"
 #include "cli/verb.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 enum { CELL_SIZE = 80 };
 static const double FLOPS_PER_TFLOPS_HOUR = 3.6e15;

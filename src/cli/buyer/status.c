@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/buyer/watch.h"
 #include "cli/provider/control_client.h"
 #include "cli/verb.h"
-#include "hw/figure.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
+#include "training/hw/figure.h"
 
 static enum gm_status jobs_show(struct gm_broker_call *buyer)
 {

@@ -3,16 +3,16 @@
 #include <string.h>
 
 #include "api/market_options.h"
-#include "base/plain_text.h"
-#include "base/text.h"
-#include "buyer/buyer.h"
-#include "buyer/settings.h"
 #include "cli/buyer/result.h"
 #include "cli/buyer/sweep.h"
 #include "cli/buyer/watch.h"
 #include "cli/json_print.h"
 #include "cli/local/stoppable.h"
 #include "cli/verb.h"
+#include "features/buying/buyer.h"
+#include "features/buying/settings.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 static json_t *text_or_none(const gradmill_record *sent, const char *name)
 {

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/fields.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 void gm_sweep_text_print(const gradmill_record *record, bool json)
 {

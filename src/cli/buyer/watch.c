@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/plain_text.h"
-#include "base/text.h"
-#include "buyer/job.h"
+#include "features/buying/job.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 static bool is_running(const gradmill_record *job)
 {

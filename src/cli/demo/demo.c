@@ -10,19 +10,19 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/file.h"
-#include "base/os/clock.h"
-#include "base/os/stop.h"
-#include "base/text.h"
 #include "cli/demo/demo.h"
 #include "cli/figure.h"
 #include "cli/progress.h"
 #include "cli/verb.h"
-#include "client/terms.h"
-#include "device/gpu_choice.h"
-#include "provider/tally.h"
-#include "train/result/file_hash.h"
-#include "train/result/result_folder.h"
+#include "features/device_choice/gpu_choice.h"
+#include "features/lending/tally.h"
+#include "foundations/base/file.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/base/os/stop.h"
+#include "foundations/base/text.h"
+#include "roles/client/terms.h"
+#include "training/trainer/result/file_hash.h"
+#include "training/trainer/result/result_folder.h"
 
 enum { POLL_MS = 50, NAME_COLUMNS = 10, TEXT_BYTES_MAX = 1 << 16 };
 enum { SHOWN_NANO = 1000000 }; /* three decimals */

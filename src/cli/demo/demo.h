@@ -5,7 +5,7 @@
 #include <pthread.h>
 
 #include "cli/buyer/watch.h"
-#include "pool/executable.h"
+#include "features/pool/executable.h"
 
 enum { GM_DEMO_WORKERS_MAX = 32, GM_DEMO_PATH_MAX = 1024 };
 

@@ -3,15 +3,15 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "base/file.h"
-#include "base/mem.h"
-#include "base/os/clock.h"
-#include "base/os/process.h"
-#include "base/text.h"
 #include "cli/demo/demo.h"
-#include "drill/lie.h"
-#include "trust/random.h"
-#include "web/http.h"
+#include "foundations/base/file.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/base/os/process.h"
+#include "foundations/base/text.h"
+#include "foundations/http/server/http.h"
+#include "foundations/trust/random.h"
+#include "verification/drill/lie.h"
 
 enum { FOLDERS_MAX = 1000, READY_POLL_MS = 20, PATIENCE_MS = 10 * 60 * 1000 };
 

@@ -3,13 +3,13 @@
 #include <string.h>
 
 #include "api/hardware_options.h"
-#include "base/os/machine.h"
 #include "cli/fields.h"
 #include "cli/hardware/bench_print.h"
 #include "cli/local/stoppable.h"
 #include "cli/progress.h"
 #include "cli/verb.h"
-#include "diagnostics/bench.h"
+#include "features/diagnostics/bench.h"
+#include "foundations/base/os/machine.h"
 
 static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
 {

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "cli/fields.h"
 #include "cli/progress.h"
-#include "hw/lora.h"
-#include "hw/sensors.h"
+#include "foundations/base/text.h"
+#include "training/hw/lora.h"
+#include "training/hw/sensors.h"
 
 enum {
     LABEL_COLUMNS = 51,

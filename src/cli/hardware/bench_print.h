@@ -2,8 +2,8 @@
 #ifndef GM_CLI_HARDWARE_BENCH_PRINT_H
 #define GM_CLI_HARDWARE_BENCH_PRINT_H
 
-#include "call/record.h"
-#include "hw/figure.h"
+#include "features/call/record.h"
+#include "training/hw/figure.h"
 
 /* Prints the report as a table of at most 100 columns. `old_name` is the file given with
    --compare. */

@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "cli/call.h"
 #include "cli/json_print.h"
 #include "cli/verb.h"
+#include "foundations/base/text.h"
 
 static void line_print(const char *name, const char *value)
 {

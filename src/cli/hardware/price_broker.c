@@ -4,11 +4,11 @@
 #include <stdio.h>
 
 #include "api/market_options.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/call.h"
 #include "cli/fields.h"
 #include "cli/hardware/bench_print.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 /* Returns the prefix "up to " if the broker has not measured which share of their benchmark speed
    devices reach, since the pay is then only an upper bound. */

@@ -3,10 +3,10 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/fields.h"
 #include "cli/json_print.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 #define ROW "%4s %11s %11s %9s %9s %9s %9s  %s\n"
 

@@ -2,19 +2,19 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "backend/registry.h"
-#include "base/mem.h"
-#include "base/os/clock.h"
-#include "base/os/machine.h"
-#include "base/os/stop.h"
+#include "backends/registry.h"
 #include "cli/hardware/selftest.h"
 #include "cli/progress.h"
 #include "cli/verb.h"
-#include "device/gpu_choice.h"
-#include "device/gpu_presence.h"
-#include "device/groups.h"
-#include "diagnostics/gpu_report.h"
-#include "limits/server/vigil.h"
+#include "features/device_choice/gpu_choice.h"
+#include "features/device_choice/gpu_detection.h"
+#include "features/device_choice/groups.h"
+#include "features/diagnostics/gpu_report.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/base/os/machine.h"
+#include "foundations/base/os/stop.h"
+#include "roles/limits/server/vigil.h"
 
 enum { THREADS_MAX = 4096, NAME_CHARS = 80, SHOW_MS = 100, REPORT_MS = 9 * 60 * 1000 };
 

@@ -2,10 +2,10 @@
 #ifndef GM_CLI_HARDWARE_SELFTEST_H
 #define GM_CLI_HARDWARE_SELFTEST_H
 
-#include "backend/select.h"
-#include "call/args.h"
+#include "backends/common/select.h"
 #include "cli/hardware/selftest_bench.h"
-#include "conformance/conformance.h"
+#include "features/call/args.h"
+#include "training/conformance/conformance.h"
 
 enum { GM_SELFTEST_FAILURES_SHOWN = 5 };
 

@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "hw/bench/bench.h"
+#include "training/hw/bench/bench.h"
 
 void gm_selftest_bench_print(const struct gm_report_device *measured);
 /* An array; NULL without memory. */

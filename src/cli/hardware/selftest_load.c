@@ -1,10 +1,10 @@
 /* gradmill selftest --for: checks that devices give the same results under sustained full load. */
 #include <stdio.h>
 
-#include "backend/registry.h"
-#include "base/plain_text.h"
+#include "backends/registry.h"
 #include "cli/hardware/selftest.h"
-#include "diagnostics/load_test.h"
+#include "features/diagnostics/load_test.h"
+#include "foundations/base/plain_text.h"
 
 static bool stop_is_asked(void *ctx, const struct gm_load_subject *subject)
 {

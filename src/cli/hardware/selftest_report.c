@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "cli/hardware/selftest.h"
 #include "cli/json_print.h"
+#include "foundations/base/text.h"
 
 static bool profile_passed(const struct gm_selftest_profile *profile)
 {

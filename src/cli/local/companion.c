@@ -5,10 +5,10 @@
 
 #include <jansson.h>
 
-#include "base/file.h"
-#include "base/os/child.h"
-#include "base/os/process.h"
-#include "base/os/stop.h"
+#include "foundations/base/file.h"
+#include "foundations/base/os/child.h"
+#include "foundations/base/os/process.h"
+#include "foundations/base/os/stop.h"
 
 enum { ANSWER_BYTES_MAX = 16 << 20 };
 

@@ -4,8 +4,8 @@
 #ifndef GM_CLI_LOCAL_COMPANION_H
 #define GM_CLI_LOCAL_COMPANION_H
 
-#include "base/os/path.h"
-#include "base/status.h"
+#include "foundations/base/os/path.h"
+#include "foundations/base/status.h"
 
 /* Runs the command `words`, a NULL-terminated argv, and gives the path that it has written.
    `subject` names the work in error messages. If the program is not installed, this returns

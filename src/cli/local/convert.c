@@ -1,8 +1,8 @@
 #include "cli/local/convert.h"
 
-#include "base/file.h"
-#include "base/mem.h"
 #include "cli/local/companion.h"
+#include "foundations/base/file.h"
+#include "foundations/base/mem.h"
 
 enum gm_status gm_cli_dataset_convert(const struct gm_split_choice *choice, const char *data,
                                       const char *beside, char out[static GM_PATH_MAX],

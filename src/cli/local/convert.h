@@ -3,8 +3,8 @@
 #ifndef GM_CLI_LOCAL_CONVERT_H
 #define GM_CLI_LOCAL_CONVERT_H
 
-#include "base/os/path.h"
-#include "data/split_survey.h"
+#include "foundations/base/os/path.h"
+#include "training/data/split_survey.h"
 
 /* Converts `data` after a library call has failed with "needs_conversion". `out` receives the path
    to retry with, in the same folder as the file `beside`. If the Python package is missing, the

@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json/json_get.h"
-#include "base/plain_text.h"
-#include "base/text.h"
-#include "base/utf8.h"
 #include "cli/progress.h"
-#include "text/chat_json.h"
-#include "train/local/refusal.h"
+#include "foundations/base/json/json_get.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
+#include "foundations/base/utf8.h"
+#include "foundations/text/chat_json.h"
+#include "training/trainer/local/refusal.h"
 
 enum { SPANS_SHOWN = 12, HEAD_CHARS = 240, TAIL_CHARS = 120, BAR_CHARS = 30 };
 enum { INDENT = 11, ESCAPE_CHARS = 16 };

@@ -3,16 +3,16 @@
 #include <string.h>
 
 #include "api/eval_options.h"
-#include "base/os/path.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/fields.h"
 #include "cli/local/convert.h"
 #include "cli/local/stoppable.h"
 #include "cli/progress.h"
 #include "cli/verb.h"
-#include "text/chat.h"
-#include "text/chat_json.h"
+#include "foundations/base/os/path.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
+#include "foundations/text/chat.h"
+#include "foundations/text/chat_json.h"
 
 enum { NUMBER_CHARS = 32, EXCERPT_CHARS = 64 };
 

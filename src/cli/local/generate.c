@@ -3,18 +3,18 @@
 #include <string.h>
 
 #include "api/local_options.h"
-#include "base/mem.h"
-#include "base/os/file.h"
-#include "base/os/machine.h"
-#include "base/plain_text.h"
-#include "base/utf8.h"
 #include "cli/call.h"
 #include "cli/fields.h"
 #include "cli/json_print.h"
 #include "cli/local/generate_file.h"
 #include "cli/verb.h"
-#include "inference/model.h"
-#include "text/chat_json.h"
+#include "features/inference/model.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/file.h"
+#include "foundations/base/os/machine.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/utf8.h"
+#include "foundations/text/chat_json.h"
 
 struct generate {
     bool json, chat;

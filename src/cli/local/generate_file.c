@@ -3,16 +3,16 @@
 #include <string.h>
 
 #include "api/local_options.h"
-#include "base/mem.h"
-#include "base/os/machine.h"
-#include "base/plain_text.h"
-#include "call/json.h"
 #include "cli/fields.h"
 #include "cli/json_print.h"
 #include "cli/local/convert.h"
 #include "cli/local/stoppable.h"
 #include "cli/progress.h"
-#include "inference/answer_json.h"
+#include "features/call/json.h"
+#include "features/inference/answer_json.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/machine.h"
+#include "foundations/base/plain_text.h"
 
 static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
 {

@@ -2,7 +2,7 @@
 #ifndef GM_CLI_LOCAL_GENERATE_FILE_H
 #define GM_CLI_LOCAL_GENERATE_FILE_H
 
-#include "call/args.h"
+#include "features/call/args.h"
 
 enum gm_status gm_cli_generate_file(const struct gm_args *args, struct gm_error *err) GM_MUST_USE;
 /* Returns GM_USAGE if the command line has an option that needs --prompts without it, or one that

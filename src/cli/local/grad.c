@@ -4,7 +4,7 @@
 #include "cli/fields.h"
 #include "cli/local/stoppable.h"
 #include "cli/verb.h"
-#include "train/run/grad.h"
+#include "features/train/grad.h"
 
 static void result_print(const gradmill_record *result)
 {

@@ -3,9 +3,6 @@
 #include <string.h>
 
 #include "api/local_options.h"
-#include "base/os/path.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
 #include "cli/local/convert.h"
@@ -14,6 +11,9 @@
 #include "cli/local/stoppable.h"
 #include "cli/progress.h"
 #include "cli/verb.h"
+#include "foundations/base/os/path.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 static bool line_show(struct gm_cli_call *call, const gradmill_record *event)
 {

@@ -3,16 +3,16 @@
 #include <string.h>
 
 #include "api/local_options.h"
-#include "base/file.h"
-#include "base/linux_only.h"
-#include "base/mem.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/call.h"
 #include "cli/figure.h"
 #include "cli/local/companion.h"
 #include "cli/local/stoppable.h"
 #include "cli/verb.h"
+#include "foundations/base/file.h"
+#include "foundations/base/linux_only.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 /* Returns the folder for a suggested command, or a placeholder if the shell would split or expand
    it. */

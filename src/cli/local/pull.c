@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "api/local_options.h"
-#include "base/plain_text.h"
 #include "cli/buyer/amount.h"
 #include "cli/fields.h"
 #include "cli/local/stoppable.h"
 #include "cli/verb.h"
+#include "foundations/base/plain_text.h"
 
 struct pull {
     struct gm_amount amount;

@@ -2,7 +2,7 @@
 #ifndef GM_CLI_LOCAL_PULL_H
 #define GM_CLI_LOCAL_PULL_H
 
-#include "call/args.h"
+#include "features/call/args.h"
 
 /* Downloads the model that the first operand names, and shows only the progress. The subcommand
    must have a --json option. */

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/os/clock.h"
-#include "call/time_limit.h"
 #include "cli/fields.h"
+#include "features/call/time_limit.h"
+#include "foundations/base/os/clock.h"
 
 static void context_cancel(void *context)
 {

@@ -2,8 +2,8 @@
 #ifndef GM_CLI_LOCAL_STOPPABLE_H
 #define GM_CLI_LOCAL_STOPPABLE_H
 
-#include "base/os/stop.h"
 #include "cli/call.h"
+#include "foundations/base/os/stop.h"
 
 /* Makes Ctrl-C cancel the call, until gm_stop_end. */
 enum gm_status gm_cli_stop_start(struct gm_cli_call *call, struct gm_stop *stop) GM_MUST_USE;

@@ -4,8 +4,6 @@
 #include <string.h>
 
 #include "api/local_options.h"
-#include "base/file.h"
-#include "base/mem.h"
 #include "cli/fields.h"
 #include "cli/figure.h"
 #include "cli/local/dry_run.h"
@@ -13,6 +11,8 @@
 #include "cli/local/train_ssh.h"
 #include "cli/progress.h"
 #include "cli/verb.h"
+#include "foundations/base/file.h"
+#include "foundations/base/mem.h"
 
 struct train {
     bool json;

@@ -4,13 +4,13 @@
 #include <string.h>
 
 #include "api/local_options.h"
-#include "base/os/machine.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/buyer/result.h"
 #include "cli/buyer/sweep.h"
 #include "cli/buyer/watch.h"
 #include "cli/local/stoppable.h"
+#include "foundations/base/os/machine.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 struct view {
     bool json;

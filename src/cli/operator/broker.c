@@ -3,22 +3,22 @@
 #include <string.h>
 #include <sys/resource.h>
 
-#include "base/file.h"
-#include "base/mem.h"
-#include "base/os/access.h"
-#include "base/os/stop.h"
-#include "base/text.h"
-#include "broker/server/runner.h"
-#include "broker/server/store/store.h"
-#include "call/http_options.h"
 #include "cli/operator/broker_backup.h"
 #include "cli/operator/quota_options.h"
 #include "cli/operator/segment_options.h"
 #include "cli/verb.h"
-#include "hub/hub.h"
-#include "limits/traffic.h"
-#include "trust/token/token_terms.h"
-#include "wire/address.h"
+#include "features/call/http_options.h"
+#include "foundations/base/file.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/access.h"
+#include "foundations/base/os/stop.h"
+#include "foundations/base/text.h"
+#include "foundations/hub/hub.h"
+#include "foundations/trust/token/token_terms.h"
+#include "networking/wire/address.h"
+#include "roles/broker/server/runner.h"
+#include "roles/broker/server/store/store.h"
+#include "roles/limits/traffic.h"
 
 enum { CURRENCY_MAX = 32 };
 

@@ -3,11 +3,11 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/os/path.h"
-#include "base/os/stop.h"
-#include "base/text.h"
-#include "broker/server/backup/backup.h"
 #include "cli/json_print.h"
+#include "foundations/base/os/path.h"
+#include "foundations/base/os/stop.h"
+#include "foundations/base/text.h"
+#include "roles/broker/server/backup/backup.h"
 
 static enum gm_status copy_summary_print(const struct gm_backup *keep, bool back, bool json,
                                          struct gm_error *err)

@@ -3,13 +3,13 @@
 #include <string.h>
 
 #include "api/market_options.h"
-#include "base/json/json_get.h"
-#include "base/os/access.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
 #include "cli/verb.h"
+#include "foundations/base/json/json_get.h"
+#include "foundations/base/os/access.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 enum { CELL_SIZE = 2 * GM_MEMBER_GROUPS_SIZE };
 

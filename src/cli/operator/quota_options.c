@@ -1,6 +1,6 @@
 #include "cli/operator/quota_options.h"
 
-#include "base/text.h"
+#include "foundations/base/text.h"
 
 enum { COUNT_MAX = 1000000, HALF_LIFE_MS_MIN = 1000 };
 

@@ -2,9 +2,9 @@
 #ifndef GM_CLI_OPERATOR_QUOTA_OPTIONS_H
 #define GM_CLI_OPERATOR_QUOTA_OPTIONS_H
 
-#include "broker/broker.h"
-#include "broker/defaults.h"
-#include "call/args.h"
+#include "features/call/args.h"
+#include "roles/broker/broker.h"
+#include "roles/broker/defaults.h"
 
 /* clang-format off */
 #define GM_QUOTA_OPTIONS                                                                           \

@@ -2,8 +2,8 @@
 #ifndef GM_CLI_OPERATOR_SEGMENT_OPTIONS_H
 #define GM_CLI_OPERATOR_SEGMENT_OPTIONS_H
 
-#include "broker/broker.h"
-#include "call/args.h"
+#include "features/call/args.h"
+#include "roles/broker/broker.h"
 
 enum gm_status gm_segment_options_read(const struct gm_args *args, enum gm_segments_policy *when,
                                        uint64_t *segment_ms, struct gm_error *err) GM_MUST_USE;

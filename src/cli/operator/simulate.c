@@ -3,18 +3,18 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/os/stop.h"
-#include "base/scratch.h"
-#include "base/text.h"
-#include "broker/defaults.h"
 #include "cli/json_print.h"
 #include "cli/operator/segment_options.h"
 #include "cli/verb.h"
-#include "client/advice.h"
-#include "client/market.h"
-#include "simulate/simulate.h"
-#include "train/compose/compose.h"
-#include "train/run/job_options.h"
+#include "features/train/job_options.h"
+#include "foundations/base/os/stop.h"
+#include "foundations/base/scratch.h"
+#include "foundations/base/text.h"
+#include "roles/broker/defaults.h"
+#include "roles/client/advice.h"
+#include "roles/client/market.h"
+#include "roles/simulate/simulate.h"
+#include "training/trainer/compose/compose.h"
 
 enum { JOBS_MAX = 16, COPIES_MAX = 1024, GIGA = 1000000000 };
 

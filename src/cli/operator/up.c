@@ -1,25 +1,25 @@
 /* gradmill up: does in one command what `key`, `broker`, `worker`, `join` and `invite` do. */
 #include <string.h>
 
-#include "base/os/access.h"
-#include "base/os/clock.h"
-#include "base/os/machine.h"
-#include "base/os/path.h"
-#include "base/plain_text.h"
-#include "base/text.h"
-#include "broker/broker.h"
-#include "call/http_options.h"
-#include "call/ssh_option.h"
 #include "cli/fields.h"
 #include "cli/json_print.h"
 #include "cli/local/stoppable.h"
 #include "cli/operator/quota_options.h"
 #include "cli/operator/segment_options.h"
 #include "cli/verb.h"
-#include "client/config.h"
-#include "device/gpu_choice.h"
-#include "pool/hosts.h"
-#include "pool/processes.h"
+#include "features/call/http_options.h"
+#include "features/call/ssh_option.h"
+#include "features/device_choice/gpu_choice.h"
+#include "features/pool/hosts.h"
+#include "features/pool/processes.h"
+#include "foundations/base/os/access.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/base/os/machine.h"
+#include "foundations/base/os/path.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
+#include "roles/broker/broker.h"
+#include "roles/client/config.h"
 
 enum { NAP_MS = 50, ROSTER_MS = 1000, RECONNECT_MS = 15000 };
 

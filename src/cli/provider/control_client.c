@@ -3,16 +3,16 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "base/json/json_get.h"
-#include "base/plain_text.h"
-#include "base/text.h"
-#include "billing/notices.h"
 #include "cli/json_print.h"
 #include "cli/progress.h"
-#include "hw/figure.h"
-#include "provider/day.h"
-#include "provider/owner.h"
-#include "service/find.h"
+#include "features/billing/notices.h"
+#include "features/lending/day.h"
+#include "features/lending/owner.h"
+#include "features/lending/service/find.h"
+#include "foundations/base/json/json_get.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
+#include "training/hw/figure.h"
 
 enum { INDENT = 8, ROW_SIZE = 4096 };
 

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "call/args.h"
+#include "features/call/args.h"
 
 /* clang-format off */
 #define GM_OWNER_OPTIONS                                                                           \

@@ -3,19 +3,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/file.h"
-#include "base/mem.h"
-#include "base/os/stop.h"
-#include "base/plain_text.h"
-#include "base/text.h"
-#include "call/dir_lock.h"
 #include "cli/json_print.h"
 #include "cli/verb.h"
-#include "federated/dataset/change.h"
-#include "federated/dataset/dataset.h"
-#include "federated/dataset/follow.h"
-#include "federated/privacy/budget_log.h"
-#include "provider/folder.h"
+#include "features/call/dir_lock.h"
+#include "features/lending/folder.h"
+#include "foundations/base/file.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/stop.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
+#include "roles/federated/dataset/change.h"
+#include "roles/federated/dataset/dataset.h"
+#include "roles/federated/dataset/follow.h"
+#include "roles/federated/privacy/budget_log.h"
 
 enum { DAY_S = 24 * 3600 };
 

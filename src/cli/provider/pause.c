@@ -2,13 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/plain_text.h"
-#include "base/text.h"
-#include "billing/earnings_view.h"
 #include "cli/json_print.h"
 #include "cli/provider/control_client.h"
 #include "cli/verb.h"
-#include "limits/server/control.h"
+#include "features/billing/earnings_view.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
+#include "roles/limits/server/control.h"
 
 static void escrow_row_print(void *ctx, const char *name, const char *text)
 {

@@ -1,11 +1,11 @@
 /* gradmill top: shows the state and earnings of the worker on this machine. */
 #include <stdio.h>
 
-#include "base/os/machine.h"
-#include "base/os/stop.h"
-#include "base/os/terminal.h"
 #include "cli/provider/control_client.h"
 #include "cli/verb.h"
+#include "foundations/base/os/machine.h"
+#include "foundations/base/os/stop.h"
+#include "foundations/base/os/terminal.h"
 
 enum { DRAW_MS = 1000, NAP_MS = 50, USUAL_ROWS = 24 };
 

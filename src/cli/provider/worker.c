@@ -3,12 +3,12 @@
 #include <string.h>
 
 #include "api/worker_options.h"
-#include "base/os/access.h"
-#include "base/os/process.h"
-#include "base/os/stop.h"
-#include "base/text.h"
 #include "cli/call.h"
 #include "cli/verb.h"
+#include "foundations/base/os/access.h"
+#include "foundations/base/os/process.h"
+#include "foundations/base/os/stop.h"
+#include "foundations/base/text.h"
 
 /* The requests that signals have made. Signals that arrive before the worker runs are remembered,
    and take effect when it starts. */

@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/file.h"
-#include "base/plain_text.h"
-#include "service/command.h"
-#include "service/find.h"
-#include "service/texts.h"
+#include "features/lending/service/command.h"
+#include "features/lending/service/find.h"
+#include "features/lending/service/texts.h"
+#include "foundations/base/file.h"
+#include "foundations/base/plain_text.h"
 
 static void service_key_hint_print(const struct gm_args *args, const char *folder, bool readable)
 {

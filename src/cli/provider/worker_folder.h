@@ -2,8 +2,8 @@
 #ifndef GM_CLI_PROVIDER_WORKER_FOLDER_H
 #define GM_CLI_PROVIDER_WORKER_FOLDER_H
 
-#include "call/args.h"
-#include "client/config.h"
+#include "features/call/args.h"
+#include "roles/client/config.h"
 
 /* clang-format off */
 #define GM_WORKER_FOLDER_OPTION                                                                    \

@@ -1,8 +1,8 @@
 /* gradmill-tray.exe is a program of its own, because Windows gives gradmill.exe a console window.
  */
-#include "base/os/process.h"
-#include "base/os/tray.h"
-#include "service/tray.h"
+#include "features/lending/service/tray.h"
+#include "foundations/base/os/process.h"
+#include "foundations/base/os/tray.h"
 
 int main(int argc, char **argv)
 {

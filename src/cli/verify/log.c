@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/verb.h"
-#include "tlog/files.h"
+#include "foundations/tlog/files.h"
 
 enum gm_status gm_log_vkey_choose(const struct gm_args *args, struct gm_vkey *out, bool *vouched,
                                   struct gm_error *err)

@@ -2,8 +2,8 @@
 #ifndef GM_CLI_VERIFY_LOG_H
 #define GM_CLI_VERIFY_LOG_H
 
-#include "call/args.h"
-#include "tlog/note.h"
+#include "features/call/args.h"
+#include "foundations/tlog/note.h"
 
 enum gm_status gm_log_verify(const struct gm_args *args, struct gm_error *err) GM_MUST_USE;
 /* Runs `gradmill log witness`. If no log is named, it prints the witness's public key instead. */

@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "base/text.h"
 #include "cli/json_print.h"
+#include "foundations/base/text.h"
 
 void gm_log_payouts_print(const struct gm_payout_history *payouts)
 {

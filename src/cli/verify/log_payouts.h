@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "settlement/history.h"
+#include "foundations/settlement/history.h"
 
 /* These list the settlements, as one printed line each or as a JSON array of objects. */
 void gm_log_payouts_print(const struct gm_payout_history *payouts);

@@ -3,14 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
-#include "base/os/dir.h"
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/json_print.h"
 #include "cli/verify/log.h"
 #include "cli/verify/log_payouts.h"
-#include "tlog/replay.h"
+#include "foundations/base/mem.h"
+#include "foundations/base/os/dir.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
+#include "foundations/tlog/replay.h"
 
 struct verify {
     struct gm_tlog_replay replay;

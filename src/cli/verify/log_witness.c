@@ -1,14 +1,14 @@
 /* gradmill log witness: cosigns a transparency log that has only grown (tlog/witness.h). */
 #include <stdio.h>
 
-#include "base/file.h"
-#include "base/os/clock.h"
-#include "base/plain_text.h"
-#include "call/dir_lock.h"
 #include "cli/json_print.h"
 #include "cli/verify/log.h"
-#include "http/get.h"
-#include "tlog/witness.h"
+#include "features/call/dir_lock.h"
+#include "foundations/base/file.h"
+#include "foundations/base/os/clock.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/http/client/get.h"
+#include "foundations/tlog/witness.h"
 
 enum { NAP_MS = 20, URL_NAP_MS = 1000 };
 

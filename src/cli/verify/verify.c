@@ -3,17 +3,17 @@
 #include <string.h>
 
 #include "api/verify_options.h"
-#include "base/os/path.h"
 #include "cli/buyer/result.h"
 #include "cli/fields.h"
 #include "cli/local/stoppable.h"
 #include "cli/progress.h"
 #include "cli/verb.h"
 #include "cli/verify/verify_print.h"
-#include "client/jobs.h"
-#include "device/device.h"
-#include "model/pretrained.h"
-#include "train/run/job_options.h"
+#include "features/device_choice/device.h"
+#include "features/train/job_options.h"
+#include "foundations/base/os/path.h"
+#include "roles/client/jobs.h"
+#include "training/model/pretrained.h"
 
 /* A file of that name goes first, unless an option is given that only a job has. A model without a
    record is often named after its job. */

@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/plain_text.h"
-#include "base/text.h"
 #include "cli/fields.h"
 #include "cli/hardware/bench_print.h"
 #include "cli/progress.h"
+#include "foundations/base/plain_text.h"
+#include "foundations/base/text.h"
 
 static void token_print(const gradmill_record *token, bool asked)
 {

@@ -2,7 +2,7 @@
 #ifndef GM_CLI_VERIFY_VERIFY_PRINT_H
 #define GM_CLI_VERIFY_VERIFY_PRINT_H
 
-#include "call/record.h"
+#include "features/call/record.h"
 
 /* `asked` is true if the user named a signer's key to trust, as with --key. */
 void gm_verify_print(const gradmill_record *result, bool asked);

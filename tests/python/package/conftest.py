@@ -82,7 +82,7 @@ def base(tmp_path_factory):
         command("train", home / "job.json", "--out", home / "first")
         for name in ("config.json", "model.safetensors"):
             shutil.copy(home / "first" / name, folder)
-        shutil.copy(SOURCES / "tests/text/gpt2.json", folder / "tokenizer.json")
+        shutil.copy(SOURCES / "tests/foundations/text/gpt2.json", folder / "tokenizer.json")
         tokenizer = {"eos_token": "<|im_end|>", "chat_template": TEMPLATE}
         (folder / "tokenizer_config.json").write_text(json.dumps(tokenizer))
         yield folder

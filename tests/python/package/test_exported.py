@@ -6,7 +6,7 @@ import shutil
 import gradmill
 import pytest
 
-STORED = pathlib.Path(__file__).parents[2] / "model/exported/tagger"
+STORED = pathlib.Path(__file__).parents[2] / "training/model/exported/tagger"
 
 
 @pytest.fixture

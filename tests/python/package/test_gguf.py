@@ -1,4 +1,4 @@
-"""Tests `merge --gguf` without PyTorch. tests/model/compare_gguf.py compares it with llama.cpp."""
+"""Tests `merge --gguf` without PyTorch. tests/training/model/compare_gguf.py compares it with llama.cpp."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""GRPO and evaluations with tools. tests/rollout/compare_tools.py compares them with TRL's."""
+"""GRPO and evaluations with tools. tests/training/rollout/compare_tools.py compares them with TRL's."""
 
 import asyncio
 import itertools
@@ -12,7 +12,7 @@ import pytest
 
 RECORD = "out.private/rollouts.jsonl"
 TESTS = pathlib.Path(__file__).parents[2]
-sys.path.insert(0, str(TESTS / "rollout"))
+sys.path.insert(0, str(TESTS / "training/rollout"))
 import tool_model
 from tool_model import call
 

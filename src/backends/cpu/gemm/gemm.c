@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "backends/cpu/gemm/gemm_job.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 
 enum {
     /* Below this many multiplications per thread, and in all, waking others costs more than it

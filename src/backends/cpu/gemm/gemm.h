@@ -12,7 +12,7 @@
 #include <stddef.h>
 
 #include "backends/cpu/pool.h"
-#include "base/cpu.h"
+#include "foundations/base/cpu.h"
 
 enum { GM_GEMM_SEGMENT = 1024, GM_GEMM_BLOCK_SIDE = 16 };
 

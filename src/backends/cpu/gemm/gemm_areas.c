@@ -1,6 +1,6 @@
 /* How much scratch memory a product takes, and how many rows share it. */
 #include "backends/cpu/gemm/gemm_job.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 
 size_t gm_gemm_tile_width(const struct gm_gemm_level *level)
 {

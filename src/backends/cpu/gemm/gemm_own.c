@@ -5,7 +5,7 @@
    result, too, and can tell of them. */
 #include "backends/cpu/gemm/gemm_job.h"
 #include "backends/cpu/pool_halt.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 
 enum {
     /* Blocks of rows that a thread packs for itself: side by side, they read whole lines. */

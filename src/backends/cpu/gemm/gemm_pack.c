@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "backends/cpu/gemm/gemm_level.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 
 void gm_gemm_pack_plain(float *target, size_t width, const float *source, size_t line_stride,
                         size_t k_stride, size_t line_count, size_t k_count)

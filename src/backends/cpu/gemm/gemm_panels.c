@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "backends/cpu/gemm/gemm_job.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 
 enum {
     PACK_STEP = 16,  /* rows read side by side, few enough for the processor to foresee */

@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 #include "backends/cpu/gemm/gemm_job.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 
 enum {
     LINE = 16,      /* the floats in a cache line, and in the widest vector */

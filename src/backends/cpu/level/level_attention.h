@@ -7,10 +7,10 @@
 
 #include <string.h>
 
-#include "backend/cpu_level.h"
+#include "backends/common/cpu_level.h"
 #include "backends/cpu/gemm/gemm_level.h"
 #include "backends/cpu/ops.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 #include "kernels/attention.cl"
 
 enum {

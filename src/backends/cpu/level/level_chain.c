@@ -3,10 +3,10 @@
    leave it. */
 #include <string.h>
 
-#include "backend/fusion.h"
+#include "backends/common/fusion.h"
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/level/level_span.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 #include "kernels/axes.cl"
 #include "kernels/num/gelu.h"
 #include "kernels/num/relu.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "backends/cpu/level/level_fast.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 #include "kernels/axes.cl"
 
 enum { PIECE = 256, ITEM_FLOATS = 1 << 14 };

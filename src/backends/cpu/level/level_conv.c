@@ -13,7 +13,7 @@
 #include "backends/cpu/gemm/gemm_level.h"
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/level/level_stream.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 #include "kernels/conv.cl"
 
 enum {

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "backend/cpu_level.h"
+#include "backends/common/cpu_level.h"
 #include "backends/cpu/ops.h"
 
 struct gm_conv {

@@ -10,7 +10,7 @@
 
 #include "backends/cpu/gemm/gemm_level.h"
 #include "backends/cpu/level/level_fast.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 #include "kernels/num/bits.h"
 #include "kernels/num/dot.h"
 

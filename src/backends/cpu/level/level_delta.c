@@ -1,7 +1,7 @@
 /* The delta rule of kernels/delta.cl, vectorized so that each SIMD lane holds one row or column (a
    line) of the state matrix. The lines stay in the L1 cache, and every pass over them does two of
    the rule's steps. */
-#include "backend/lower/lower_delta.h"
+#include "backends/common/lower/lower_delta.h"
 #include "backends/cpu/level/level_fast.h"
 
 enum { LANES = 32, CHAINS = 4, CACHE_LINE_FLOATS = 16 };

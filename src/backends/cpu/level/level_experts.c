@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "backends/cpu/level/level_fast.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 
 enum { TILE_ROWS = 256, ALIGN_BYTES = 64, TILES_PER_THREAD = 2 };
 

@@ -2,7 +2,7 @@
 #ifndef GM_CPU_LEVEL_FAST_H
 #define GM_CPU_LEVEL_FAST_H
 
-#include "backend/cpu_level.h"
+#include "backends/common/cpu_level.h"
 #include "backends/cpu/ops.h"
 
 #define GM_FAST(name)                                                                              \

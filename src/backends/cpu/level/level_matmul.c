@@ -7,7 +7,7 @@
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/level/level_matvec.h"
 #include "backends/cpu/level/level_matvec_decode.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 
 /* The operands as the engine wants them: a transpose is a swap of strides. */
 static struct gm_gemm_operand operand(const void *data, uint64_t cols, bool transposed)

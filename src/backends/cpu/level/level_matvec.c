@@ -5,7 +5,7 @@
 #include "backends/cpu/level/level_matvec.h"
 
 #include "backends/cpu/level/level_matvec_decode.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 #include "kernels/num/dot.h"
 
 enum {

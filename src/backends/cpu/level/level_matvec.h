@@ -4,7 +4,7 @@
 #ifndef GM_CPU_LEVEL_MATVEC_H
 #define GM_CPU_LEVEL_MATVEC_H
 
-#include "backend/cpu_level.h"
+#include "backends/common/cpu_level.h"
 #include "backends/cpu/ops.h"
 
 struct gm_matrix {

@@ -4,10 +4,10 @@
    covers several tokens for the same reason. */
 #include <string.h>
 
-#include "backend/tc_tile.h"
+#include "backends/common/tc_tile.h"
 #include "backends/cpu/level/level_matvec.h"
 #include "backends/cpu/level/level_rows.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 #include "kernels/num/dot.h"
 #include "kernels/num/exp.h"
 #include "kernels/num/span.h"

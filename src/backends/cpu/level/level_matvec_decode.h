@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "backend/cpu_level.h"
+#include "backends/common/cpu_level.h"
 #include "kernels/num/quant.h"
 
 enum {

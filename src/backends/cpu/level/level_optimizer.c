@@ -8,7 +8,7 @@
 
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/level/level_stream.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 #include "kernels/num/adamw.h"
 
 enum {

@@ -4,7 +4,7 @@
 
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/level/level_rows.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 enum { SIDE = 32, TILE_ELEMENTS_MAX = 1 << 16 };
 

@@ -5,7 +5,7 @@
 
 #include <stddef.h>
 
-#include "backend/cpu_level.h"
+#include "backends/common/cpu_level.h"
 #include "kernels/num/bits.h"
 #include "kernels/num/sum.h"
 

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "backend/cpu_level.h"
+#include "backends/common/cpu_level.h"
 
 /* The elements processed and prefetched at a time. CPUs drop prefetches that come in longer
    bursts. */

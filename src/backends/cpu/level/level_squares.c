@@ -2,7 +2,7 @@
    no cache holds. */
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/level/level_stream.h"
-#include "base/size.h"
+#include "foundations/base/size.h"
 #include "kernels/num/bits.h"
 #include "kernels/num/sum.h"
 

@@ -2,8 +2,8 @@
    just as for its other kernels, with the segments of K that kernels/num/dot.h prescribes. */
 #include <stdatomic.h>
 
-#include "backend/cpu_level.h"
-#include "backend/tc_tile.h"
+#include "backends/common/cpu_level.h"
+#include "backends/common/tc_tile.h"
 #include "backends/cpu/gemm/gemm_level.h"
 #include "kernels/num/bits.h"
 

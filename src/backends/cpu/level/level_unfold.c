@@ -5,7 +5,7 @@
 #include "backends/cpu/int8_conv.h"
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/phase.h"
-#include "core/ops/node_window.h"
+#include "foundations/tensors/ops/node_window.h"
 
 enum { ITEM_FLOATS = 1 << 14, LINE = 16 };
 

@@ -7,7 +7,7 @@
 #include "backends/cpu/lanes.h"
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/phase.h"
-#include "core/ops/node_window.h"
+#include "foundations/tensors/ops/node_window.h"
 #include "kernels/num/dot.h"
 
 enum {

@@ -5,8 +5,8 @@
 #include "backends/cuda/api/api_lt.h"
 #include "backends/cuda/api/api_nvml.h"
 #include "backends/cuda/library.h"
-#include "base/linux_only.h"
-#include "base/os/library.h"
+#include "foundations/base/linux_only.h"
+#include "foundations/base/os/library.h"
 
 #define DRIVER_NAME      GM_LIBRARY_NAME("libcuda.so.1", "nvcuda.dll")
 #define LT_NAME(version) GM_LIBRARY_NAME("libcublasLt.so." version, "cublasLt64_" version ".dll")

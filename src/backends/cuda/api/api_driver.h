@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/status.h"
+#include "foundations/base/status.h"
 
 struct CUDA_MEMCPY2D_st; /* struct gm_cuda_rows */
 struct CUctx_st;

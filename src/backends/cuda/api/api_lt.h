@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/status.h"
+#include "foundations/base/status.h"
 
 struct CUstream_st;
 struct cublasLtContext;

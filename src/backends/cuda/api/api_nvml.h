@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-#include "base/status.h"
+#include "foundations/base/status.h"
 
 enum { GM_NVML_SUCCESS = 0 };
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "backends/cuda/launch.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 enum {
     NODES_MAX = 256,     /* This many operations are compared with each other. */

@@ -2,7 +2,7 @@
 #ifndef GM_CUDA_FUSE_BATCH_H
 #define GM_CUDA_FUSE_BATCH_H
 
-#include "backend/steps.h"
+#include "backends/common/steps.h"
 #include "backends/cuda/kernels/batch.h"
 
 /* A step's place in a run whose launches are batched. */

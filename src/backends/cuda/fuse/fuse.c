@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "backends/cuda/fuse/fuse_work.h"
-#include "base/mem.h"
-#include "core/ops/node_window.h"
+#include "foundations/base/mem.h"
+#include "foundations/tensors/ops/node_window.h"
 #include "kernels/num/int8.h"
 
 /* The positions of the arguments of the kernels that pack or quantize a matmul's operand. */
@@ -319,7 +319,7 @@ static void operand_copy_share(struct work *w, uint32_t first, uint32_t end, uin
 }
 
 /* Lets operations share the copies of their operands. A sliced matmul
-   (backend/lower/lower_slices.h) is skipped, because it reuses its scratch memory for each
+   (backends/common/lower/lower_slices.h) is skipped, because it reuses its scratch memory for each
    slice. */
 static void operand_copies_share(struct work *w)
 {

@@ -14,14 +14,14 @@
    - All Merkle trees are finished together, at the end of the run.
    - An f32 value that nobody reads any more is not written.
 
-   A tap (backend/tap.h) reads committed values as they are computed, so a tapped run writes all of
-   them, and finishes each Merkle root at once.
+   A tap (backends/common/tap.h) reads committed values as they are computed, so a tapped run writes
+   all of them, and finishes each Merkle root at once.
 
    Fusion changes the lifetimes of values, so the arena is laid out anew. */
 #ifndef GM_CUDA_FUSE_H
 #define GM_CUDA_FUSE_H
 
-#include "backend/steps.h"
+#include "backends/common/steps.h"
 #include "backends/cuda/fuse/batch.h"
 
 /* A value may exist in several forms. In the arguments of fused steps, a form of value v has the

@@ -2,7 +2,7 @@
    run. */
 #include <string.h>
 
-#include "backend/lower/lower_gpu.h"
+#include "backends/common/lower/lower_gpu.h"
 #include "backends/cuda/fuse/fuse_work.h"
 #include "kernels/num/broadcast.h"
 

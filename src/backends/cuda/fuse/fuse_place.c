@@ -1,9 +1,9 @@
 /* Lays out the arena after fusion, giving an offset to each value and to its copies and column
    sums. */
-#include "backend/lower/lower_int8.h"
+#include "backends/common/lower/lower_int8.h"
 #include "backends/cuda/fuse/fuse_work.h"
-#include "base/mem.h"
-#include "core/plan_fit.h"
+#include "foundations/base/mem.h"
+#include "foundations/tensors/plan_fit.h"
 
 uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t value)
 {

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "backends/cuda/fuse/fuse_work.h"
-#include "base/mem.h"
+#include "foundations/base/mem.h"
 
 enum { PARENTS_NODES, PARENTS_ROOTS, PARENTS_FIRST, PARENTS_COUNT };
 static_assert(GM_PLAN_ALIGN_BYTES == 512, "as gm_k_hash_chunks_tree takes its rows");

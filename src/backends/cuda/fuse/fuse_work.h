@@ -3,7 +3,7 @@
 #ifndef GM_CUDA_FUSE_WORK_H
 #define GM_CUDA_FUSE_WORK_H
 
-#include "backend/lower/lower_gpu.h"
+#include "backends/common/lower/lower_gpu.h"
 #include "backends/cuda/fuse/fuse.h"
 #include "backends/cuda/kernels/tensor_map.h"
 
@@ -80,8 +80,8 @@ static inline bool in_arena(const struct work *w, uint64_t value)
     return gm_cuda_in_arena(w->list.plan, value);
 }
 
-/* Whether a tap (backend/tap.h) may read the value, which it does after the last step of the
-   operation that writes it. */
+/* Whether a tap (backends/common/tap.h) may read the value, which it does after the last step of
+   the operation that writes it. */
 static inline bool is_tapped(const struct work *w, gm_value value)
 {
     return w->tapped && w->list.plan->trace != GM_TRACE_NONE &&

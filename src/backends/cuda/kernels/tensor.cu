@@ -19,7 +19,7 @@
 
    Positions along K are counted in 32-bit words, which hold two terms each. The arguments and the
    grid are described at GM_TE_PRODUCT in tensor_product_tile.h. The host chooses the tile size and
-   split-K in src/backend/lower/lower_gpu_tensor.c, and neither choice changes a bit.
+   split-K in src/backends/common/lower/lower_gpu_tensor.c, and neither choice changes a bit.
 
    GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
 #include "backends/cuda/kernels/tensor_operand.h"

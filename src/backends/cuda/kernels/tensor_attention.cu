@@ -234,7 +234,7 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
     }
 
 /* The four kernels serve heads of up to 64, 128, 256 and 512 dimensions. The host takes the
-   smallest that fits (src/backend/lower/lower_gpu_attention.c). */
+   smallest that fits (src/backends/common/lower/lower_gpu_attention.c). */
 GM_TA_FORWARD(tensor_attention, 1)
 GM_TA_FORWARD(tensor_attention_128, 2)
 GM_TA_FORWARD(tensor_attention_256, 4)

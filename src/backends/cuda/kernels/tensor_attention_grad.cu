@@ -21,7 +21,7 @@
    - Under grouped-query attention, every query head writes its own dk and dv, and
      gm_k_attention_tile_heads adds them in order.
 
-   The launches are in src/backend/lower/lower_gpu_attention.c.
+   The launches are in src/backends/common/lower/lower_gpu_attention.c.
 
    GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
 #include "backends/cuda/kernels/tensor_attention_tile.h"

@@ -14,7 +14,7 @@
 
    The tensor profiles define a term on padding as 0 * 0, but im2col can zero only the factor in b.
    The result is the same unless the factor in a is infinite or NaN. So wherever a window can miss
-   the image, the host (src/backend/lower/lower_gpu_conv.c) also runs gm_k_tensor_conv_again, which
+   the image, the host (common/lower/lower_gpu_conv.c) also runs gm_k_tensor_conv_again, which
    repairs such rows.
 
    GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */

@@ -19,7 +19,7 @@
    convolution.
 
    The kernels share GM_TE_PRODUCT (tensor_product_tile.h) and the epilogue with the bf16 matmul.
-   But the host (src/backend/lower/lower_int8.c) quantizes the weights b in slices, and launches one
+   But the host (common/lower/lower_int8.c) quantizes the weights b in slices, and launches one
    thread block for each tile of a slice. So four parameters have other meanings here:
    - `words` counts the 32-bit words of int8 values in a row.
    - `flags` has the bits of kernels/num/int8.h.

@@ -1,7 +1,7 @@
 /* This header holds the tile and pipeline sizes of the Hopper matmul in tensor_warpgroups.cu
    (prefix GM_TW_, for tensor warpgroups). It is plain C, because the host must request the kernel's
-   dynamic shared memory. The tile must match TILES in src/backend/lower/lower_gpu_tensor.c, which
-   sizes the grid. */
+   dynamic shared memory. The tile must match TILES in src/backends/common/lower/lower_gpu_tensor.c,
+   which sizes the grid. */
 #ifndef GM_CUDA_TENSOR_WARPGROUPS_H
 #define GM_CUDA_TENSOR_WARPGROUPS_H
 

@@ -1,3 +1,0 @@
-gm_library(NAME gm_billing FOLDER billing
-  SOURCES billing.c earnings_view.c ledger.c notices.c payment_file.c payments.c statement.c terms.c
-  DEPENDS gm_base gm_trust gm_data gm_settlement gm_client gm_call gm_buyer gm_verify_token)

@@ -1,3 +1,0 @@
-gm_library(NAME gm_derive FOLDER derive
-  SOURCES derive.c
-  DEPENDS gm_base gm_trust gm_hub gm_model gm_data)

@@ -1,6 +1,0 @@
-if(WIN32)
-  set(sources report_windows.c)
-else()
-  set(sources bus.c report.c wayland.c x11.c)
-endif()
-gm_library(NAME gm_desktop FOLDER desktop SOURCES ${sources} DEPENDS gm_base gm_limits_server)

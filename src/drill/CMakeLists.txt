@@ -1,3 +1,0 @@
-gm_library(NAME gm_drill FOLDER drill
-  SOURCES lie.c telling.c
-  DEPENDS gm_base gm_trust gm_executor)

@@ -1,0 +1,8 @@
+#include "foundations/trust/random.h"
+
+#include <sodium.h>
+
+void gm_random_fill(void *out, size_t size_bytes)
+{
+    randombytes_buf(out, size_bytes);
+}

@@ -1,4 +1,0 @@
-gm_library(NAME gm_hub FOLDER hub
-  SOURCES cache.c http.c login.c part.c pull.c retry.c
-  DEPENDS gm_base gm_http gm_trust
-  PRIVATE PkgConfig::JANSSON PkgConfig::MD PkgConfig::SODIUM)

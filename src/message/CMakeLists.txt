@@ -1,3 +1,0 @@
-gm_library(NAME gm_message FOLDER message
-  SOURCES assurance.c fields.c message.c protocol.c
-  DEPENDS gm_base gm_trust)

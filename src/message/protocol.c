@@ -1,4 +1,0 @@
-/* The number has this file to itself, so that tests can link the program with another one. */
-#include "message/protocol.h"
-
-const uint32_t gm_protocol = 2;

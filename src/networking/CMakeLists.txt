@@ -1,0 +1,3 @@
+foreach(layer message wire transfer)
+  add_subdirectory(${layer})
+endforeach()

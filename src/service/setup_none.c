@@ -1,7 +1,0 @@
-/* Linux has no dialog. */
-#include "service/setup.h"
-
-bool gm_setup_double_click_answer(void)
-{
-    return false;
-}

@@ -1,3 +1,0 @@
-gm_library(NAME gm_source FOLDER source
-  SOURCES data_sets.c market_source.c
-  DEPENDS gm_base gm_proof gm_executor gm_transfer)

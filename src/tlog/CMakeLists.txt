@@ -1,4 +1,0 @@
-gm_library(NAME gm_tlog FOLDER tlog
-  SOURCES assent.c books.c checkpoint.c entries.c files.c leaf.c merkle.c note.c others.c
-          replay.c scan.c witness.c writer.c
-  DEPENDS gm_base gm_trust gm_http)

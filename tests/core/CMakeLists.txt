@@ -1,8 +1,0 @@
-gm_test(NAME core_op SOURCES test_op.c DEPENDS gm_core)
-gm_test(NAME core_autodiff SOURCES test_autodiff.c program_text.c DEPENDS gm_core)
-gm_test(NAME core_program SOURCES test_program.c program_text.c DEPENDS gm_core)
-gm_test(NAME core_encode SOURCES test_encode.c DEPENDS gm_core gm_program_gen)
-gm_test(NAME core_commit SOURCES test_commit.c DEPENDS gm_core gm_model gm_program_gen)
-gm_test(NAME core_plan SOURCES test_plan.c DEPENDS gm_core gm_program_gen)
-gm_test(NAME core_task SOURCES test_task.c DEPENDS gm_core)
-gm_test(NAME core_quant SOURCES test_quant.c DEPENDS gm_core)

@@ -1,0 +1,8 @@
+gm_test(NAME s3_sign SOURCES test_sigv4.c DEPENDS gm_s3)
+gm_program(NAME s3_test SOURCES test_bucket.c test_mirror.c DEPENDS gm_broker_server gm_test_kit)
+gm_script_test(NAME s3 SCRIPT bucket.sh ARGS $<TARGET_FILE:s3_test> LABELS all)
+gm_test(NAME s3_formats SOURCES test_formats.c DEPENDS gm_s3)
+gm_program(NAME s3_client SOURCES client.c DEPENDS gm_s3)
+gm_script_test(NAME s3_faults SCRIPT faults.sh ARGS $<TARGET_FILE:s3_client> LABELS ci asan)
+gm_script_test(NAME s3_renewal SCRIPT renewal.sh ARGS $<TARGET_FILE:gradmill> LABELS ci)
+gm_test(NAME http_url SOURCES test_url.c DEPENDS gm_http_client)

@@ -1,5 +1,0 @@
-#!/bin/sh
-# faults.sh BUCKET_CLIENT [TEST...]: tests the S3 client against a mock server with injected faults.
-# shellcheck source=tests/s3/mock.sh
-. "$(dirname "$0")/mock.sh"
-exec "$python" "$(dirname "$0")/test_faults.py" "$@"
