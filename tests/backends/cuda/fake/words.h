@@ -41,10 +41,11 @@ static inline void __syncthreads()
     fake_barrier();
 }
 
+/* No other thread runs between the two accesses. They are atomic for ThreadSanitizer's sake. */
 static inline unsigned atomicMin(unsigned *at, unsigned value)
 {
-    unsigned before = *at;
-    *at = value < before ? value : before;
+    unsigned before = __atomic_load_n(at, __ATOMIC_RELAXED);
+    __atomic_store_n(at, value < before ? value : before, __ATOMIC_RELAXED);
     return before;
 }
 
