@@ -9,7 +9,7 @@
 
 enum { PATHS_MAX = 16, PATH_CHARS = 128 };
 
-static char root[] = "/tmp/gradmill-presence-XXXXXX";
+static char root[] = "/tmp/gradmill-detection-XXXXXX";
 static char made[PATHS_MAX][PATH_CHARS];
 static int made_count;
 
@@ -50,7 +50,7 @@ static void machine_remove(void)
     (void)remove(root);
 }
 
-TestSuite(presence, .init = machine_make, .fini = machine_remove);
+TestSuite(detection, .init = machine_make, .fini = machine_remove);
 
 static void fake_pci_device_create(const char *kind, const char *vendor)
 {
@@ -69,7 +69,7 @@ static bool missing_reason_has(const char *backend, const char *text)
     return gm_gpu_is_missing(root, &list, &why) && strstr(why.text, text) != NULL;
 }
 
-Test(presence, a_container_may_have_only_the_second_card)
+Test(detection, a_container_may_have_only_the_second_card)
 {
     fake_path_create("dev/nvidiactl", "");
     cr_assert(!gm_gpu_node_exists(root));
@@ -78,7 +78,7 @@ Test(presence, a_container_may_have_only_the_second_card)
     cr_assert(missing_reason_has(NULL, "--gpus all"));
 }
 
-Test(presence, a_card_without_its_driver_is_named_unless_the_user_hides_it)
+Test(detection, a_card_without_its_driver_is_named_unless_the_user_hides_it)
 {
     fake_pci_device_create("0x030200\n", "0x10de\n");
     cr_assert(missing_reason_has(NULL, "NVIDIA's driver") &&
@@ -92,7 +92,7 @@ Test(presence, a_card_without_its_driver_is_named_unless_the_user_hides_it)
     cr_assert(!missing_reason_has(NULL, ""));
 }
 
-Test(presence, a_bridge_or_the_display_adapter_of_a_server_is_no_gpu)
+Test(detection, a_bridge_or_the_display_adapter_of_a_server_is_no_gpu)
 {
     fake_pci_device_create("0x060400\n", "0x8086\n");
     cr_assert(!missing_reason_has(NULL, ""));

@@ -54,7 +54,7 @@ static void machines_print(const gradmill_record *worker)
     }
 }
 
-static void presence_print(const gradmill_record *worker)
+static void attendance_print(const gradmill_record *worker)
 {
     const char *label = gradmill_record_text(worker, "label");
     const char *left = gradmill_record_text(worker, "left");
@@ -101,7 +101,7 @@ static void worker_print(const gradmill_record *worker, bool json)
     }
     if (here)
         activity_print("; ", worker);
-    presence_print(worker);
+    attendance_print(worker);
     machines_print(worker);
     if (!trusted)
         pay_print(worker);

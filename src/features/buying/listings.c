@@ -44,7 +44,7 @@ enum gm_status gm_buyer_shares_list(struct gm_buyer *buyer, struct gm_error *err
 
 /* ---- workers ---- */
 
-static json_t *presence_json(const struct gm_msg_worker_info *info)
+static json_t *attendance_json(const struct gm_msg_worker_info *info)
 {
     char when[GM_TEXT_TIME_CHARS];
     json_t *share = info->connected_ms == 0
@@ -92,7 +92,7 @@ static json_t *worker_json(const struct gm_msg_worker_info *info)
         gm_json_text((const char *)info->why.data, info->why.size_bytes), "version",
         gm_json_text((const char *)info->version.data, info->version.size_bytes), "trouble",
         gm_json_text((const char *)info->trouble.data, info->trouble.size_bytes));
-    (void)json_object_update_new(worker, presence_json(info));
+    (void)json_object_update_new(worker, attendance_json(info));
     (void)json_object_set_new(worker, "name",
                               gm_json_text((const char *)info->name.data, info->name.size_bytes));
     machines_add(worker, info->machines);

@@ -154,8 +154,8 @@ static void worker_limits_apply(void *ctx, const struct gm_limits_order *order)
     atomic_store(&lending->ending, order->end);
     if (order->end && lending->awaited != NULL)
         gm_client_stop(lending->awaited);
-    if (lending->presence != NULL)
-        gm_presence_tick(lending->presence, lending->runner, order);
+    if (lending->heartbeat != NULL)
+        gm_heartbeat_tick(lending->heartbeat, lending->runner, order);
     if (lending->runner != NULL) {
         gm_runner_due(lending->runner, order->due_ms);
         if (order->end)
@@ -217,10 +217,10 @@ void gm_lending_waiting_client_set(struct gm_lending *lending, struct gm_client 
     (void)pthread_mutex_unlock(&lending->lock);
 }
 
-void gm_lending_presence_attach(struct gm_lending *lending, struct gm_presence *presence)
+void gm_lending_heartbeat_attach(struct gm_lending *lending, struct gm_heartbeat *heartbeat)
 {
     (void)pthread_mutex_lock(&lending->lock);
-    lending->presence = presence;
+    lending->heartbeat = heartbeat;
     (void)pthread_mutex_unlock(&lending->lock);
 }
 
@@ -243,7 +243,7 @@ void gm_lending_end(struct gm_lending *lending)
 {
     (void)pthread_mutex_lock(&lending->lock);
     lending->runner = NULL;
-    lending->presence = NULL;
+    lending->heartbeat = NULL;
     lending->ended = true;
     atomic_store(&lending->guest.held, false);
     for (int i = 0; i < GM_SLOTS_MAX; i++)

@@ -63,7 +63,7 @@ struct gm_lending {
     struct gm_runner *runner; /* NULL before the runner starts and after it ends */
     /* This reports the worker's state to the broker. It is NULL until the worker's key is allowed
        to work there. */
-    struct gm_presence *presence;
+    struct gm_heartbeat *heartbeat;
     bool ended;
 };
 
@@ -98,7 +98,7 @@ void gm_lending_event_send(struct gm_lending *lending, enum gm_limits_event_kind
    `ctx` is the struct gm_lending. */
 uint64_t gm_lending_traffic_left(void *ctx);
 /* From now until the end, each decision of the monitor thread also updates the state that
-   `presence` reports to the broker. */
-void gm_lending_presence_attach(struct gm_lending *lending, struct gm_presence *presence);
+   `heartbeat` reports to the broker. */
+void gm_lending_heartbeat_attach(struct gm_lending *lending, struct gm_heartbeat *heartbeat);
 
 #endif

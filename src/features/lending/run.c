@@ -36,7 +36,7 @@ struct run {
     /* Devices are opened under these thread settings, which no limit ever pauses. */
     struct gm_guest starting, reopening;
     struct gm_runner *runner;
-    struct gm_presence *presence;
+    struct gm_heartbeat *heartbeat;
     struct account account;
     enum gm_status status;
     struct gm_error *err;
@@ -351,10 +351,10 @@ static enum gm_status worker_run(struct run *run, struct gm_error *err)
         if (status != GM_OK)
             return status == GM_CANCELLED ? gm_owner_exit_status(&worker->owner, err) : status;
     }
-    run->presence = gm_presence_new(&worker->config);
-    if (run->presence == NULL)
+    run->heartbeat = gm_heartbeat_new(&worker->config);
+    if (run->heartbeat == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
-    gm_lending_presence_attach(&worker->lending, run->presence);
+    gm_lending_heartbeat_attach(&worker->lending, run->heartbeat);
     /* Check --device now, so that a mistake is not reported only after the owner has left. */
     uint32_t count;
     GM_TRY(gm_devices_check(&worker->args, &count, err));
@@ -390,7 +390,7 @@ static void *work_main(void *arg)
     gm_service_end_note(worker->owner.folder, exit_reason(run), gm_clock_unix_s());
     gm_runner_farewell(&worker->config, exit_reason(run));
     gm_runner_free(run->runner);
-    gm_presence_free(run->presence);
+    gm_heartbeat_free(run->heartbeat);
     gm_devices_close(&run->devices);
     gm_events_end(&worker->events);
     return NULL;

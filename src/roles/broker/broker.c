@@ -215,7 +215,7 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
         lease_resume(&broker->config, broker->leases[i], now);
     for (size_t i = 0; i < broker->staged_count; i++)
         broker->staged[i]->since_mono_ms = now.mono_ms;
-    broker->house_mono_ms = broker->loaded_mono_ms = broker->presence_mono_ms = now.mono_ms;
+    broker->house_mono_ms = broker->loaded_mono_ms = broker->attendance_mono_ms = now.mono_ms;
     broker->absence.suspended_ms = now.suspended_ms;
     broker->checks_wanted = true;
     broker->partitions.resumed = broker->ledger.book.next > 0;
@@ -444,7 +444,7 @@ static enum gm_status tick(struct gm_broker *broker)
     GM_TRY(gm_broker_checkpoints_tick(broker));
     GM_TRY(gm_alarm_tick(broker, gm_broker_job_text));
     GM_TRY(gm_broker_devices_tick(broker));
-    GM_TRY(gm_broker_presence_tick(broker));
+    GM_TRY(gm_broker_attendance_tick(broker));
     gm_broker_escrows_tick(broker);
     GM_TRY(gm_broker_ledger_tick(broker));
     GM_TRY(gm_broker_terms_tick(broker));

@@ -243,8 +243,9 @@ Test(groups, lent_devices_count_as_computing_and_a_slow_checker_still_qualifies)
     const struct gm_broker *broker = gm_sim_broker(sim);
     const struct gm_broker_job *job = gm_sim_job(sim, 0);
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
-    const struct gm_broker_presence *presence = gm_broker_presence_of(broker, &tip->lease->key);
-    cr_assert_gt(2 * presence->computing_ms, presence->connected_ms);
+    const struct gm_broker_attendance *attendance =
+        gm_broker_attendance_of(broker, &tip->lease->key);
+    cr_assert_gt(2 * attendance->computing_ms, attendance->connected_ms);
     const double alone_rate = 1000 * (double)gm_broker_segment_flops(job, tip) /
                               (double)gm_fit_replay_time_max_ms(LIMIT_MS);
     cr_assert(gm_broker_replay_fits(broker, job, tip, alone_rate / 2));

@@ -13,15 +13,15 @@
 
 enum { SAMPLE_MS = 1000, STORE_MS = 600000 };
 
-const struct gm_broker_presence *gm_broker_presence_of(const struct gm_broker *broker,
-                                                       const struct gm_key_public *key)
+const struct gm_broker_attendance *gm_broker_attendance_of(const struct gm_broker *broker,
+                                                           const struct gm_key_public *key)
 {
-    static const struct gm_broker_presence unknown;
+    static const struct gm_broker_attendance unknown;
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
-    if (peer != NULL && peer->presence.seen_unix_ms != 0)
-        return &peer->presence;
-    return worker != NULL ? &worker->presence : &unknown;
+    if (peer != NULL && peer->attendance.seen_unix_ms != 0)
+        return &peer->attendance;
+    return worker != NULL ? &worker->attendance : &unknown;
 }
 
 /* ---- one sample ---- */
@@ -53,8 +53,8 @@ struct sample {
     char label[GM_BROKER_LABELS_SIZE];
 };
 
-static struct sample presence_measure(const struct gm_broker *broker,
-                                      const struct gm_broker_peer *peer)
+static struct sample attendance_measure(const struct gm_broker *broker,
+                                        const struct gm_broker_peer *peer)
 {
     struct sample sample = {.label = ""};
     const uint64_t now_ms = broker->event->now.mono_ms;
@@ -85,51 +85,51 @@ static struct sample presence_measure(const struct gm_broker *broker,
 
 /* ---- the record ---- */
 
-/* Stores the key's presence in its record. Anybody can make keys, so an anonymous one gets no
+/* Stores the key's attendance in its record. Anybody can make keys, so an anonymous one gets no
    record merely for connecting. */
-static enum gm_status presence_store(struct gm_broker *broker, struct gm_broker_peer *peer,
-                                     bool connected)
+static enum gm_status attendance_store(struct gm_broker *broker, struct gm_broker_peer *peer,
+                                       bool connected)
 {
-    const struct gm_broker_presence *now = &peer->presence;
+    const struct gm_broker_attendance *now = &peer->attendance;
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
     if (worker == NULL && (now->label[0] == '\0' || gm_broker_is_anonymous(broker, &peer->key)))
         return GM_OK;
     GM_TRY(gm_broker_worker_get(broker, &peer->key, &worker));
-    const struct gm_broker_presence *stored = &worker->presence;
+    const struct gm_broker_attendance *stored = &worker->attendance;
     if (strcmp(now->label, stored->label) == 0 && strcmp(now->farewell, stored->farewell) == 0 &&
         now->connected_ms - stored->connected_ms < (connected ? STORE_MS : 1) &&
         (connected ? now->seen_unix_ms < stored->seen_unix_ms + STORE_MS
                    : now->seen_unix_ms == stored->seen_unix_ms))
         return GM_OK;
-    worker->presence = *now;
+    worker->attendance = *now;
     gm_broker_mark_set(&worker->mark);
     return GM_OK;
 }
 
-static enum gm_status peer_presence_update(struct gm_broker *broker, struct gm_broker_peer *peer,
-                                           uint64_t passed_ms)
+static enum gm_status peer_attendance_update(struct gm_broker *broker, struct gm_broker_peer *peer,
+                                             uint64_t passed_ms)
 {
-    const struct sample sample = presence_measure(broker, peer);
+    const struct sample sample = attendance_measure(broker, peer);
     const struct gm_broker_time now = broker->event->now;
-    struct gm_broker_presence *presence = &peer->presence;
+    struct gm_broker_attendance *attendance = &peer->attendance;
     if (sample.here) {
-        if (presence->seen_unix_ms == 0)
-            *presence = *gm_broker_presence_of(broker, &peer->key);
-        presence->seen_unix_ms = now.unix_ms - (now.mono_ms - peer->alive_mono_ms);
+        if (attendance->seen_unix_ms == 0)
+            *attendance = *gm_broker_attendance_of(broker, &peer->key);
+        attendance->seen_unix_ms = now.unix_ms - (now.mono_ms - peer->alive_mono_ms);
     }
     if (sample.connected > 0) {
-        presence->connected_ms += passed_ms;
-        presence->computing_ms +=
+        attendance->connected_ms += passed_ms;
+        attendance->computing_ms +=
             (uint64_t)((double)passed_ms * fmin(1, sample.computing / sample.connected));
     }
     if (sample.greeted)
-        memcpy(presence->label, sample.label, sizeof presence->label);
-    (void)snprintf(presence->farewell, sizeof presence->farewell, "%s",
+        memcpy(attendance->label, sample.label, sizeof attendance->label);
+    (void)snprintf(attendance->farewell, sizeof attendance->farewell, "%s",
                    peer->sent ? "it was sent to another partition" : peer->farewell);
     /* Nothing is stored while the broker is paused because its disk is full. */
-    if (presence->seen_unix_ms == 0 || broker->paused[0] != '\0')
+    if (attendance->seen_unix_ms == 0 || broker->paused[0] != '\0')
         return GM_OK;
-    return presence_store(broker, peer, sample.here);
+    return attendance_store(broker, peer, sample.here);
 }
 
 enum gm_status gm_broker_peer_exit_record(struct gm_broker *broker, struct gm_broker_peer *peer,
@@ -139,13 +139,13 @@ enum gm_status gm_broker_peer_exit_record(struct gm_broker *broker, struct gm_br
     const bool first = peer->farewell[0] == '\0';
     gm_broker_machine_exit_record(broker, peer, farewell);
     gm_plain_copy(peer->farewell, sizeof peer->farewell, farewell->text);
-    if (peer->presence.seen_unix_ms == 0) {
-        peer->presence = *gm_broker_presence_of(broker, &peer->key);
-        gm_plain_copy(peer->presence.label, sizeof peer->slots[0].label, farewell->label);
+    if (peer->attendance.seen_unix_ms == 0) {
+        peer->attendance = *gm_broker_attendance_of(broker, &peer->key);
+        gm_plain_copy(peer->attendance.label, sizeof peer->slots[0].label, farewell->label);
     }
-    if (first || peer->presence.seen_unix_ms == 0)
-        peer->presence.seen_unix_ms = broker->event->now.unix_ms;
-    return first ? peer_presence_update(broker, peer, 0) : GM_OK;
+    if (first || peer->attendance.seen_unix_ms == 0)
+        peer->attendance.seen_unix_ms = broker->event->now.unix_ms;
+    return first ? peer_attendance_update(broker, peer, 0) : GM_OK;
 }
 
 /* Timestamps the slots whose requests wait for a task, so that a device does not seem gone between
@@ -159,14 +159,14 @@ static void waiting_slots_touch(struct gm_broker *broker)
     }
 }
 
-enum gm_status gm_broker_presence_tick(struct gm_broker *broker)
+enum gm_status gm_broker_attendance_tick(struct gm_broker *broker)
 {
-    const uint64_t passed_ms = broker->event->now.mono_ms - broker->presence_mono_ms;
+    const uint64_t passed_ms = broker->event->now.mono_ms - broker->attendance_mono_ms;
     waiting_slots_touch(broker);
     if (passed_ms < SAMPLE_MS)
         return GM_OK;
-    broker->presence_mono_ms += passed_ms;
+    broker->attendance_mono_ms += passed_ms;
     for (size_t i = 0; i < broker->peer_count; i++)
-        GM_TRY(peer_presence_update(broker, broker->peers[i], passed_ms));
+        GM_TRY(peer_attendance_update(broker, broker->peers[i], passed_ms));
     return GM_OK;
 }

@@ -10,13 +10,13 @@
 
 #include "roles/broker/state/state.h"
 
-enum gm_status gm_broker_presence_tick(struct gm_broker *broker) GM_MUST_USE;
+enum gm_status gm_broker_attendance_tick(struct gm_broker *broker) GM_MUST_USE;
 /* Records a worker's message that it is exiting, even if it has never offered a device. */
 enum gm_status gm_broker_peer_exit_record(struct gm_broker *broker, struct gm_broker_peer *peer,
                                           const struct gm_msg_trouble *farewell) GM_MUST_USE;
 
 /* Returns zeros for a key that has never been sampled. The result lasts until the next event. */
-const struct gm_broker_presence *gm_broker_presence_of(const struct gm_broker *broker,
-                                                       const struct gm_key_public *key);
+const struct gm_broker_attendance *gm_broker_attendance_of(const struct gm_broker *broker,
+                                                           const struct gm_key_public *key);
 
 #endif

@@ -158,15 +158,15 @@ static void unreported_machines_add(const struct gm_broker *broker,
     }
 }
 
-static const char *exit_reason_of(const struct gm_broker_presence *presence,
+static const char *exit_reason_of(const struct gm_broker_attendance *attendance,
                                   const struct gm_broker_member *member, bool awaited)
 {
-    if (presence->seen_unix_ms == 0)
+    if (attendance->seen_unix_ms == 0)
         return "";
     if (member != NULL && (member->banned || member->removed))
         return "it is no longer a member";
-    if (presence->farewell[0] != '\0')
-        return presence->farewell;
+    if (attendance->farewell[0] != '\0')
+        return attendance->farewell;
     return awaited ? "it has yet to report to the restarted broker" : SILENT;
 }
 
@@ -174,19 +174,20 @@ struct gm_broker_machines gm_broker_machines_of(const struct gm_broker *broker,
                                                 const struct gm_key_public *key, uint64_t mono_ms)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
-    const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
+    const struct gm_broker_attendance *attendance = gm_broker_attendance_of(broker, key);
     const bool awaited = (peer == NULL || peer->alive_mono_ms == 0) &&
                          mono_ms < broker->loaded_mono_ms + GM_PRESENCE_MS_MAX;
     struct gm_broker_machines all = {
         .whole = {.activity = GM_ACTIVITY_GONE,
-                  .why = exit_reason_of(presence, gm_broker_member_record(broker, key), awaited)}};
+                  .why =
+                      exit_reason_of(attendance, gm_broker_member_record(broker, key), awaited)}};
     if (peer != NULL) {
         reported_machines_add(broker, peer, mono_ms, &all);
         unreported_machines_add(broker, peer, mono_ms, &all);
     }
     for (size_t i = 0; i < all.count; i++)
         machine_state_merge(&all.whole, all.at[i]);
-    all.whole.label = presence->label;
+    all.whole.label = attendance->label;
     if (all.count <= 1 && all.whole.activity == GM_ACTIVITY_GONE) {
         all.at[0] = all.whole;
         all.count = 1;

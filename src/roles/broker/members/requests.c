@@ -43,7 +43,7 @@ static void member_write(const struct gm_broker *broker, size_t at, struct gm_bu
     gm_json_write_u64(out, "max_staged_bytes", member->stage_bytes_max);
     gm_json_write_u64(out, "max_requests_per_s", member->requests_per_s);
     gm_json_write_u64(out, "joined", member->joined_unix_ms / 1000);
-    gm_json_write_text(out, "label", gm_broker_presence_of(broker, &member->key)->label);
+    gm_json_write_text(out, "label", gm_broker_attendance_of(broker, &member->key)->label);
 }
 
 static void invitation_write(const struct gm_broker *broker, size_t at, struct gm_buf *out)

@@ -95,15 +95,15 @@ static enum gm_status machines_add(struct gm_broker *broker, const struct gm_bro
 static enum gm_status connection_info_add(struct gm_broker *broker, const struct gm_key_public *key,
                                           struct gm_msg_worker_info *info)
 {
-    const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
+    const struct gm_broker_attendance *attendance = gm_broker_attendance_of(broker, key);
     const struct gm_broker_machines all =
         gm_broker_machines_of(broker, key, broker->event->now.mono_ms);
     const char *farewell = all.whole.activity == GM_ACTIVITY_GONE ? all.whole.why : "";
     GM_TRY(machines_add(broker, &all, info));
-    info->connected_ms = presence->connected_ms;
-    info->computing_ms = presence->computing_ms;
-    info->seen_unix_ms = presence->seen_unix_ms;
-    GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(presence->label), &info->label));
+    info->connected_ms = attendance->connected_ms;
+    info->computing_ms = attendance->computing_ms;
+    info->seen_unix_ms = attendance->seen_unix_ms;
+    GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(attendance->label), &info->label));
     return gm_broker_out_copy(broker->out, gm_message_text(farewell), &info->farewell);
 }
 

@@ -280,13 +280,13 @@ static void activity_cells_add(const struct gm_broker *broker, const struct gm_k
                                const struct gm_machine_state *state, struct gm_row *row)
 {
     const bool gone = state->activity == GM_ACTIVITY_GONE;
-    const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
-    gm_row_text(row, "label", presence->label);
+    const struct gm_broker_attendance *attendance = gm_broker_attendance_of(broker, key);
+    gm_row_text(row, "label", attendance->label);
     gm_row_real(row, "computing_share",
-                presence->connected_ms == 0
+                attendance->connected_ms == 0
                     ? NAN
-                    : (double)presence->computing_ms / (double)presence->connected_ms);
-    gm_row_count(row, "left_unix_ms", gone ? presence->seen_unix_ms : 0);
+                    : (double)attendance->computing_ms / (double)attendance->connected_ms);
+    gm_row_count(row, "left_unix_ms", gone ? attendance->seen_unix_ms : 0);
     gm_row_text(row, "left_why", gone ? state->why : "");
     gm_row_text(row, "activity", gm_activity_name(state->activity));
     gm_row_text(row, "activity_why", state->why);
@@ -440,7 +440,7 @@ static bool member_get(const void *ctx, size_t at, struct gm_row *row)
     gm_row_begin(row, member->banned ? "banned" : "active", member->joined_unix_ms);
     gm_row_id(row, "key", member->key.bytes, GM_KEY_SIZE);
     gm_row_text(row, "name", member->name);
-    gm_row_text(row, "label", gm_broker_presence_of(broker, &member->key)->label);
+    gm_row_text(row, "label", gm_broker_attendance_of(broker, &member->key)->label);
     gm_row_text(row, "roles", roles[member->roles & GM_ROLES_ALL]);
     gm_row_text(row, "groups", member->groups);
     gm_row_flag(row, "vouched", member->vouched);

@@ -120,7 +120,7 @@ static void key_write(const struct gm_broker *broker, const struct gm_key_public
     gm_json_write_bool(out, "trusted", gm_broker_is_house(broker, key));
     gm_json_write_bool(out, "banned", worker != NULL && worker->banned);
     if (with_label)
-        gm_json_write_text(out, "label", gm_broker_presence_of(broker, key)->label);
+        gm_json_write_text(out, "label", gm_broker_attendance_of(broker, key)->label);
 }
 
 void gm_broker_timeline_write(const struct gm_broker *broker, const struct gm_broker_job *job,

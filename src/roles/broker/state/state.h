@@ -73,10 +73,10 @@ struct gm_broker {
     } bases_sent, bases_fetched; /* devices/base_allowance.h */
     uint64_t offers_serial;      /* counts changes of what slots offer */
     uint64_t loaded_mono_ms;
-    uint64_t presence_mono_ms; /* when the connected keys were last sampled */
-    uint64_t evicted_mono_ms;  /* when a job was last removed to make room */
-    bool checks_wanted;        /* some answer may wait for its check */
-    uint64_t house_mono_ms;    /* when a house worker was heard last, or this process began */
+    uint64_t attendance_mono_ms; /* when the connected keys were last sampled */
+    uint64_t evicted_mono_ms;    /* when a job was last removed to make room */
+    bool checks_wanted;          /* some answer may wait for its check */
+    uint64_t house_mono_ms;      /* when a house worker was heard last, or this process began */
 
     /* Of the step that runs. */
     const struct gm_broker_event *event;

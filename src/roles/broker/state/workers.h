@@ -23,7 +23,7 @@ enum { GM_BROKER_LABEL_SIZE = 64, GM_BROKER_LABELS_SIZE = 192, GM_BROKER_REASON_
 
 /* A worker's uptime and labels, for the operator's reports (devices/attendance.h). The texts come
    from the worker, and were sanitized by gm_plain_text. */
-struct gm_broker_presence {
+struct gm_broker_attendance {
     /* The labels of all workers with this key, separated by commas. */
     char label[GM_BROKER_LABELS_SIZE];
     char farewell[GM_BROKER_REASON_SIZE];
@@ -65,7 +65,7 @@ struct gm_broker_worker {
     bool ban_due;
     uint64_t banned_unix_ms;
     char why[GM_WIRE_TEXT_MAX];
-    struct gm_broker_presence presence;
+    struct gm_broker_attendance attendance;
     struct gm_broker_mark mark;
 };
 
@@ -181,7 +181,7 @@ struct gm_broker_peer {
     /* The reason that the peer gave for exiting, unless it has asked for work since. */
     char farewell[GM_BROKER_REASON_SIZE];
     /* This is newer than the copy in the worker's stored record. */
-    struct gm_broker_presence presence;
+    struct gm_broker_attendance attendance;
     /* The devices that the peer's last step used, if it was allowed more, and otherwise 0. */
     uint32_t group_shown;
     /* The last job that drew this peer to repeat another worker's steps. */

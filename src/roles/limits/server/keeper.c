@@ -47,7 +47,7 @@ struct gm_keeper {
     bool closing;
     struct gm_limits_readings readings;
     struct gm_limits_order order;
-    struct gm_presence *presence;
+    struct gm_machine_use *use;
     struct gm_awake *awake;
     /* Entry 0 applies the limits even before any device has been added. */
     struct watched devices[GM_DEVICES_MAX];
@@ -126,10 +126,10 @@ static void readings_take(struct gm_keeper *keeper, const struct gm_limits_event
     readings->now_ms = now_ns / 1000000;
     readings->week_s = gm_week_local_offset_s(unix_s);
     if (limits->idle_ms != 0)
-        gm_presence_input_read(keeper->presence, readings);
+        gm_machine_use_input_read(keeper->use, readings);
     keeper->config.look(keeper->config.ctx, readings);
     if (limits->mains || !limits->allows_sleep)
-        readings->battery = gm_presence_battery_read(keeper->presence);
+        readings->battery = gm_machine_use_battery_read(keeper->use);
     readings->sleeps = gm_awake_sleep_is_announced(keeper->awake);
     if (keeper->config.yields_to != NULL && readings->now_ms - keeper->named_ms >= NAMED_EVERY_MS) {
         keeper->named_ms = readings->now_ms;
@@ -236,7 +236,7 @@ static void keeper_free(struct gm_keeper *keeper)
 {
     for (uint32_t i = 0; i < keeper->device_count; i++)
         gm_sensors_close(keeper->devices[i].sensors);
-    gm_presence_close(keeper->presence);
+    gm_machine_use_close(keeper->use);
     gm_awake_close(keeper->awake);
     (void)pthread_cond_destroy(&keeper->wake);
     (void)pthread_mutex_destroy(&keeper->lock);
@@ -253,14 +253,14 @@ enum gm_status gm_keeper_start(const struct gm_keeper_config *config, struct gm_
     }
     keeper->config = *config;
     keeper->awake = gm_awake_open(!config->limits.allows_sleep, config->log);
-    keeper->presence = gm_presence_open(config->root);
-    if (keeper->awake == NULL || keeper->presence == NULL) {
+    keeper->use = gm_machine_use_open(config->root);
+    if (keeper->awake == NULL || keeper->use == NULL) {
         keeper_free(keeper);
         return gm_error_no_memory(err);
     }
     keeper->devices[0] = (struct watched){.rival = GM_LIMITS_NO, .state.limits = config->limits};
     keeper->readings.rival = GM_LIMITS_NO;
-    keeper->readings.in_wsl = gm_presence_is_in_wsl(keeper->presence);
+    keeper->readings.in_wsl = gm_machine_use_is_in_wsl(keeper->use);
     limits_evaluate(keeper, ALL_DEVICES, (struct gm_limits_event){.kind = GM_LIMITS_LOOK});
     if (pthread_create(&keeper->thread, NULL, keeper_main, keeper) != 0) {
         keeper_free(keeper);

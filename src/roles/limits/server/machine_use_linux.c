@@ -3,39 +3,38 @@
 #include "roles/limits/server/machine_use.h"
 #include "roles/limits/server/read.h"
 
-struct gm_presence {
+struct gm_machine_use {
     const char *root;
     struct gm_logind logind;
 };
 
-struct gm_presence *gm_presence_open(const char *root)
+struct gm_machine_use *gm_machine_use_open(const char *root)
 {
-    struct gm_presence *presence = gm_mem_new(1, sizeof *presence);
-    if (presence != NULL)
-        presence->root = root;
-    return presence;
+    struct gm_machine_use *use = gm_mem_new(1, sizeof *use);
+    if (use != NULL)
+        use->root = root;
+    return use;
 }
 
-void gm_presence_close(struct gm_presence *presence)
+void gm_machine_use_close(struct gm_machine_use *use)
 {
-    if (presence != NULL)
-        gm_logind_close(&presence->logind);
-    gm_mem_free(presence);
+    if (use != NULL)
+        gm_logind_close(&use->logind);
+    gm_mem_free(use);
 }
 
-void gm_presence_input_read(struct gm_presence *presence, struct gm_limits_readings *readings)
+void gm_machine_use_input_read(struct gm_machine_use *use, struct gm_limits_readings *readings)
 {
-    struct gm_logind *logind = presence->root[0] == '\0' ? &presence->logind : NULL;
-    readings->untouched =
-        gm_idle_read(presence->root, logind, gm_clock_unix_s(), &readings->quiet_ms);
+    struct gm_logind *logind = use->root[0] == '\0' ? &use->logind : NULL;
+    readings->untouched = gm_idle_read(use->root, logind, gm_clock_unix_s(), &readings->quiet_ms);
 }
 
-enum gm_limits_answer gm_presence_battery_read(struct gm_presence *presence)
+enum gm_limits_answer gm_machine_use_battery_read(struct gm_machine_use *use)
 {
-    return gm_battery_read(presence->root);
+    return gm_battery_read(use->root);
 }
 
-bool gm_presence_is_in_wsl(const struct gm_presence *presence)
+bool gm_machine_use_is_in_wsl(const struct gm_machine_use *use)
 {
-    return gm_wsl_detect(presence->root);
+    return gm_wsl_detect(use->root);
 }

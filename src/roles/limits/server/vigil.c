@@ -24,12 +24,12 @@ static void *vigil_main(void *vigil)
 {
     if (!look_await(vigil))
         return NULL;
-    struct gm_presence *presence = gm_presence_open("");
+    struct gm_machine_use *use = gm_machine_use_open("");
     struct gm_awake *awake = gm_awake_open(true, NULL);
-    for (bool goes_on = presence != NULL && awake != NULL; goes_on; goes_on = look_await(vigil))
-        gm_awake_inhibitors_set(awake, gm_presence_battery_read(presence) != GM_LIMITS_YES, false);
+    for (bool goes_on = use != NULL && awake != NULL; goes_on; goes_on = look_await(vigil))
+        gm_awake_inhibitors_set(awake, gm_machine_use_battery_read(use) != GM_LIMITS_YES, false);
     gm_awake_close(awake);
-    gm_presence_close(presence);
+    gm_machine_use_close(use);
     return NULL;
 }
 

@@ -17,7 +17,7 @@ enum {
     ANSWER_MS = 10000,
 };
 
-struct gm_presence {
+struct gm_heartbeat {
     const struct gm_runner_config *config;
     struct gm_lane lane;
     uint64_t sent_ms;
@@ -105,26 +105,27 @@ static struct gm_msg_presence report_make(const struct gm_runner_config *config,
     return report;
 }
 
-void gm_presence_tick(struct gm_presence *presence, struct gm_runner *runner,
-                      const struct gm_limits_order *order)
+void gm_heartbeat_tick(struct gm_heartbeat *heartbeat, struct gm_runner *runner,
+                       const struct gm_limits_order *order)
 {
     const uint64_t now_ms = gm_clock_monotonic_ns() / 1000000;
     struct gm_runner_look look = {.now_ns = 0};
     if (runner != NULL)
         gm_runner_look(runner, &look);
-    if (look.now_ns == 0 && presence->sent_ms == 0 && !order->still)
+    if (look.now_ns == 0 && heartbeat->sent_ms == 0 && !order->still)
         return; /* A normal start is announced only once the devices have passed their tests. */
     const struct gm_message message = {.type = GM_MESSAGE_PRESENCE,
-                                       .presence = report_make(presence->config, &look, order)};
-    const bool changed = memcmp(presence->sent, message.presence.slots, sizeof presence->sent) != 0;
-    if (now_ms < presence->sent_ms + (changed ? CHANGE_MS : message.presence.next_ms - SLACK_MS))
+                                       .presence = report_make(heartbeat->config, &look, order)};
+    const bool changed =
+        memcmp(heartbeat->sent, message.presence.slots, sizeof heartbeat->sent) != 0;
+    if (now_ms < heartbeat->sent_ms + (changed ? CHANGE_MS : message.presence.next_ms - SLACK_MS))
         return;
-    presence->sent_ms = now_ms;
-    memcpy(presence->sent, message.presence.slots, sizeof presence->sent);
+    heartbeat->sent_ms = now_ms;
+    memcpy(heartbeat->sent, message.presence.slots, sizeof heartbeat->sent);
     struct gm_lane_job job = {.kind = GM_LANE_ASK};
     gm_buf_init(&job.bytes, GM_WIRE_BYTES_MAX);
     if (gm_message_encode(&message, &job.bytes) == GM_OK)
-        gm_lane_give(&presence->lane, job);
+        gm_lane_give(&heartbeat->lane, job);
     else
         gm_buf_fini(&job.bytes);
 }
@@ -139,22 +140,23 @@ static void report_send(void *client, struct gm_lane_job *job)
         gm_reply_fini(&reply);
 }
 
-struct gm_presence *gm_presence_new(const struct gm_runner_config *config)
+struct gm_heartbeat *gm_heartbeat_new(const struct gm_runner_config *config)
 {
-    struct gm_presence *presence = gm_mem_new(1, sizeof *presence);
-    if (presence == NULL || gm_lane_start(&presence->lane, report_send, config->client) != GM_OK) {
-        gm_mem_free(presence);
+    struct gm_heartbeat *heartbeat = gm_mem_new(1, sizeof *heartbeat);
+    if (heartbeat == NULL ||
+        gm_lane_start(&heartbeat->lane, report_send, config->client) != GM_OK) {
+        gm_mem_free(heartbeat);
         return NULL;
     }
-    presence->config = config;
-    return presence;
+    heartbeat->config = config;
+    return heartbeat;
 }
 
-void gm_presence_free(struct gm_presence *presence)
+void gm_heartbeat_free(struct gm_heartbeat *heartbeat)
 {
-    if (presence == NULL)
+    if (heartbeat == NULL)
         return;
-    gm_client_stop(presence->config->client);
-    gm_lane_stop(&presence->lane);
-    gm_mem_free(presence);
+    gm_client_stop(heartbeat->config->client);
+    gm_lane_stop(&heartbeat->lane);
+    gm_mem_free(heartbeat);
 }

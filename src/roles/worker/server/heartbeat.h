@@ -9,16 +9,16 @@
 
 #include "roles/worker/server/runner.h"
 
-struct gm_presence;
+struct gm_heartbeat;
 
 /* `config` is borrowed. Returns NULL if memory runs out or the thread cannot be started. */
-struct gm_presence *gm_presence_new(const struct gm_runner_config *config);
+struct gm_heartbeat *gm_heartbeat_new(const struct gm_runner_config *config);
 /* Sends a heartbeat if one is due. Call it every second, from one thread at a time. `runner` is
    NULL until one exists, and `order` is what the owner's limits demand of the whole worker. */
-void gm_presence_tick(struct gm_presence *presence, struct gm_runner *runner,
-                      const struct gm_limits_order *order);
+void gm_heartbeat_tick(struct gm_heartbeat *heartbeat, struct gm_runner *runner,
+                       const struct gm_limits_order *order);
 /* Frees the sender, which may be NULL. It stops the config's client so as not to wait for a
    reply. */
-void gm_presence_free(struct gm_presence *presence);
+void gm_heartbeat_free(struct gm_heartbeat *heartbeat);
 
 #endif

@@ -380,10 +380,10 @@ static const struct gm_schema_field income_fields[] = {
     GM_SCHEMA_END,
 };
 
-static const struct gm_schema_field presence_fields[] = {
-    WORKER(0, presence.label, STRING),      WORKER(1, presence.farewell, STRING),
-    WORKER(2, presence.connected_ms, UINT), WORKER(3, presence.computing_ms, UINT),
-    WORKER(4, presence.seen_unix_ms, UINT), GM_SCHEMA_END,
+static const struct gm_schema_field attendance_fields[] = {
+    WORKER(0, attendance.label, STRING),      WORKER(1, attendance.farewell, STRING),
+    WORKER(2, attendance.connected_ms, UINT), WORKER(3, attendance.computing_ms, UINT),
+    WORKER(4, attendance.seen_unix_ms, UINT), GM_SCHEMA_END,
 };
 
 /* Returns whether the CBOR keys 14 to 16 are written, which come together. */
@@ -433,7 +433,7 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
            .kept = worker_has_native_speed,
            GM_SCHEMA_LIST(struct gm_broker_worker, proven, proven_count)),
     WORKER(25, int8_flops_per_s, UINTS, .optional = true),
-    GM_SCHEMA_GROUP(26, "presence", presence_fields, .optional = true),
+    GM_SCHEMA_GROUP(26, "presence", attendance_fields, .optional = true),
     WORKER(27, proven, &gm_schema_list, .items = proven_name_fields, .optional = true,
            .kept = worker_has_names, GM_SCHEMA_LIST(struct gm_broker_worker, proven, proven_count)),
     WORKER(28, payout_trial.named_unix_ms, UINT, .optional = true),
