@@ -1,5 +1,5 @@
-/* Chooses a program's memory plan for a device. The planner in core/ does not know how much extra
-   memory a backend needs, so that overhead is accounted for here. */
+/* Chooses a program's memory plan for a device. The planner in tensors/ does not know how much
+   extra memory a backend needs, so that overhead is accounted for here. */
 #include "backends/common/exec.h"
 #include "foundations/base/mem.h"
 
