@@ -102,17 +102,20 @@ static void run_nf4(struct gm_device *device)
     gm_program_free(program);
 }
 
-/* Runs the gradient of a convolution's weights under int8/2, which quantizes the image's windows in
-   a kernel of its own. */
-static void run_int8_windows(struct gm_device *device)
+/* Runs two passes of convolutions that have kernels of their own: a depthwise one, and the gradient
+   of the weights under int8/2, which quantizes the image's windows. */
+static void run_windows(struct gm_device *device)
 {
-    enum { SIDE = 8, CHANNELS = 4, ELEMENTS = SIDE * SIDE * CHANNELS };
+    enum { SIDE = 8, CHANNELS = 32, ELEMENTS = SIDE * SIDE * CHANNELS };
     static const float zeros[ELEMENTS];
     const struct gm_tensor_desc image =
         gm_tensor_desc_make(GM_DTYPE_F32, 4, (uint64_t[]){1, SIDE, SIDE, CHANNELS});
     struct gm_builder *b = gm_builder_new();
     const gm_value in[2] = {gm_builder_input(b, GM_SOURCE_TENSOR, "x", image),
                             gm_builder_input(b, GM_SOURCE_TENSOR, "dy", image)};
+    const gm_value w =
+        gm_builder_input(b, GM_SOURCE_TENSOR, "w",
+                         gm_tensor_desc_make(GM_DTYPE_F32, 4, (uint64_t[]){CHANNELS, 1, 3, 3}));
     struct gm_program *program;
     struct gm_exec *exec = NULL;
     struct gm_error err = {0};
@@ -120,20 +123,24 @@ static void run_int8_windows(struct gm_device *device)
                       gm_builder_node(b, GM_OP_CONV_GRAD_W, 2, in,
                                       (uint64_t[]){1, 1, 1, 1, 1, 1, 1}, 4,
                                       (uint64_t[]){CHANNELS, CHANNELS, 3, 3}));
+    gm_builder_output(b, "y",
+                      gm_builder_node(b, GM_OP_CONV, 2, (gm_value[]){in[0], w},
+                                      (uint64_t[]){1, 1, 1, 1, 1, 1, CHANNELS}, 0, NULL));
     cr_assert_eq(gm_builder_finish(b, &program, &err), GM_OK, "%s", err.text);
     gm_program_profile_set(program, GM_PROFILE_INT8_2);
     program->nodes[0].int8 = true;
     cr_assert_eq(gm_exec_new(device, program, GM_PROFILE_INT8_2, GM_TRACE_NONE, &exec, &err), GM_OK,
                  "%s", err.text);
-    struct gm_buffer *buffers[3];
-    for (int i = 0; i < 2; i++)
-        buffers[i] = buffer_of(device, zeros, ELEMENTS);
-    buffers[2] = buffer_new(device, gm_program_outputs_bytes(program, 0, 1));
-    cr_assert_eq(gm_exec_run(exec, &(struct gm_exec_args){.iterations = 1}, buffers, buffers + 2,
+    struct gm_buffer *buffers[5];
+    for (uint32_t i = 0; i < 3; i++)
+        buffers[i] = buffer_of(device, zeros, gm_tensor_count(&program->inputs[i].desc));
+    for (uint32_t i = 0; i < 2; i++)
+        buffers[3 + i] = buffer_new(device, gm_program_outputs_bytes(program, i, 1));
+    cr_assert_eq(gm_exec_run(exec, &(struct gm_exec_args){.iterations = 1}, buffers, buffers + 3,
                              NULL, &err),
                  GM_OK, "%s", err.text);
     gm_exec_free(exec);
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < 5; i++)
         device->ops->buffer_free(buffers[i]);
     gm_program_free(program);
 }
@@ -188,7 +195,7 @@ Test(cuda_races, every_kernel_that_shares_memory)
         cr_assert_eq(gm_selftest_case(device, GM_PROFILE_INT8, index, 1,
                                       &(struct gm_selftest_difference){0}, &err),
                      GM_OK, "%s", err.text);
-    run_int8_windows(device);
+    run_windows(device);
     run_decoding(device);
     cr_assert_str_eq(device->reason, "");
     size_t idle = 0;

@@ -116,10 +116,15 @@ static void coroutine_go(unsigned index)
 }
 #endif
 
+static bool block_is_deaf(void)
+{
+    return fake.deaf > 0 && *group.kernel->runs <= 1 && blockIdx.x + blockIdx.y == 0;
+}
+
 /* Whether nobody is told of the barrier: see GM_FAKE_CUDA_DEAF. */
 static bool is_deaf(unsigned number)
 {
-    if (number > fake.deaf || *group.kernel->runs > 1 || blockIdx.x + blockIdx.y != 0)
+    if (number > fake.deaf || !block_is_deaf())
         return false;
     if (group.current == 0)
         fprintf(stderr, "fake cuda: barrier %u of %s orders nothing\n", number, group.kernel->name);
@@ -235,6 +240,8 @@ static void block_run(const struct fake_kernel *kernel, void *const *params)
     group_make();
     group.kernel = kernel;
     group.params = params;
+    if (block_is_deaf())
+        fake_order_forget();
     fake_order_block();
     fake_order_give(FAKE_BEGINNING);
     group_run(blockDim.x);

@@ -10,6 +10,9 @@ enum fake_point { FAKE_BARRIER_EVEN, FAKE_BARRIER_ODD, FAKE_BEGINNING, FAKE_ENDI
 
 /* The host thread that schedules a block's threads calls this before it runs the first one. */
 void fake_order_block(void);
+/* Drops all that the detector remembers. It stops watching an address once it has reported it, and
+   several kernels use the same addresses for their shared memory. */
+void fake_order_forget(void);
 /* These announce a switch to a CUDA thread, and the switch back to the scheduler. */
 void fake_order_enter(unsigned thread);
 void fake_order_leave(void);

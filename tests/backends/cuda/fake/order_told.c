@@ -22,6 +22,11 @@ void fake_order_block(void)
     home = __tsan_get_current_fiber();
 }
 
+void fake_order_forget(void)
+{
+    __tsan_flush_memory();
+}
+
 void fake_order_enter(unsigned thread)
 {
     if (threads[thread].fiber == NULL)

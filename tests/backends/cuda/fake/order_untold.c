@@ -4,6 +4,10 @@ void fake_order_block(void)
 {
 }
 
+void fake_order_forget(void)
+{
+}
+
 void fake_order_enter(unsigned thread)
 {
     (void)thread;
