@@ -7,6 +7,7 @@
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
+export spot_checks=yes
 if [ $# -gt 1 ]; then
     export LD_LIBRARY_PATH="${2%/*}" OCL_ICD_VENDORS=/dev/null
     export GM_FAKE_CUDA_DEVICES=4 GM_FAKE_CUDA_ALIKE=1 GM_FAKE_CUDA_CAPABILITY=61 GM_FAKE_CUDA_ORDER=lazy
