@@ -9,9 +9,11 @@ gm_script_test(NAME broker_postgres_faults SCRIPT postgres.sh ARGS $<TARGET_FILE
 gm_program(NAME broker_reencode_tool SOURCES reencode.c DEPENDS gm_broker_server)
 gm_script_test(NAME broker_reencode SCRIPT reencode.sh ARGS $<TARGET_FILE:broker_reencode_tool>)
 gm_test(NAME broker_migrate SOURCES test_migrate.c segment_story.c DEPENDS gm_broker_kit)
-gm_program(NAME broker_migrate_stored_test SOURCES test_migrate_stored.c
-  DEPENDS gm_broker_server gm_test_kit PkgConfig::SQLITE)
-gm_script_test(NAME broker_migrate_stored SCRIPT migrate.sh ARGS $<TARGET_FILE:broker_migrate_stored_test> LABELS ci_once)
+if(NOT GM_SANITIZE MATCHES "thread") # It needs Criterion.
+  gm_program(NAME broker_migrate_stored_test SOURCES test_migrate_stored.c
+    DEPENDS gm_broker_server gm_test_kit PkgConfig::SQLITE)
+  gm_script_test(NAME broker_migrate_stored SCRIPT migrate.sh ARGS $<TARGET_FILE:broker_migrate_stored_test> LABELS ci_once)
+endif()
 gm_script_test(NAME broker_secagg1_ended SCRIPT secagg1_ended.sh ARGS $<TARGET_FILE:gradmill> LABELS e2e ci_once)
 gm_test(NAME broker_journal SOURCES test_journal.c DEPENDS gm_broker_server)
 gm_test(NAME broker SOURCES test_broker.c DEPENDS gm_broker_kit)
