@@ -242,7 +242,8 @@ void gm_worker_device_missing(struct gm_worker *worker, const struct gm_worker_e
                               struct gm_worker_actions *out)
 {
     char text[GM_ERROR_TEXT_SIZE];
-    if (event->status == GM_REFUSED || (worker->lost && worker->failures >= REOPEN_TRIES_MAX)) {
+    if (event->status == GM_REFUSED ||
+        (worker->lost && worker->open_failures >= REOPEN_TRIES_MAX)) {
         device_abandon(worker, event->text, out);
     } else if (!worker->lost) {
         (void)snprintf(text, sizeof text, "the device is tried again later: %.400s", event->text);
@@ -253,6 +254,6 @@ void gm_worker_device_missing(struct gm_worker *worker, const struct gm_worker_e
         gm_plain_copy(worker->unopened, sizeof worker->unopened, gm_message_text(event->text));
         gm_worker_say(worker, out, event->text);
         gm_worker_rest(worker, GM_WORKER_REOPENING,
-                       worker->failures < REOPEN_TRIES ? 0 : REOPEN_MS_LATER, event);
+                       worker->open_failures++ < REOPEN_TRIES ? 0 : REOPEN_MS_LATER, event);
     }
 }

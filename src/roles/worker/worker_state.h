@@ -87,7 +87,7 @@ struct gm_worker {
     bool has_turn;
     struct gm_worker_turn turn; /* as it was when it went, if it did */
     bool lost;                  /* the device is */
-    uint32_t open_failures;     /* So many attempts in a row have not opened a closed device. */
+    uint32_t open_failures;     /* So many attempts in a row have not opened the device. */
     char unopened[GM_WORKER_HINDRANCE_SIZE];
     uint64_t now_ms;
     uint64_t price_min; /* This is the greater of the config's and the one that was heard last. */

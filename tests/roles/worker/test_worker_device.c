@@ -202,6 +202,32 @@ Test(device, one_that_stays_away_is_given_up_after_an_hour)
     stage_close(&stage);
 }
 
+Test(device, a_broker_that_is_away_uses_up_none_of_the_attempts_to_reopen_it)
+{
+    const struct gm_message over = {.type = GM_MESSAGE_HEARTBEAT_OK};
+    struct stage stage;
+    stage_open(&stage);
+    greeted(&stage);
+    leased(&stage, 1);
+    const uint64_t task = stage.did.number;
+    tick_after(&stage, HEARTBEAT_MS);
+    step(&stage, (struct gm_worker_event){.kind = GM_WORKER_HEARTBEAT_REPLY, .message = &over});
+    for (int i = 0; i < 100; i++) {
+        (void)asked_again_after(&stage);
+        unreached(&stage);
+    }
+    step(&stage, (struct gm_worker_event){.kind = GM_WORKER_TASK_FAILED,
+                                          .number = task,
+                                          .status = GM_UNAVAILABLE,
+                                          .text = "the cable is out"});
+    (void)reopened_after(&stage);
+    missing(&stage);
+    (void)reopened_after(&stage);
+    opened(&stage);
+    asks(&stage, GM_MESSAGE_HELLO);
+    stage_close(&stage);
+}
+
 /* A card that dies under every task must not eat the broker's leases one by one. */
 Test(device, one_that_is_lost_again_and_again_rests_longer_each_time)
 {
