@@ -74,6 +74,7 @@ sed -i 's/"n_embd": [0-9]*, "n_layer": [0-9]*/"n_embd": 64, "n_layer": 1/' "$dir
 ask submit "$dir/roomy.json" 2>&1 | grep -q 'training states need' || fail "no warning that the states do not fit"
 
 # A worker with a traffic cap declines each of two jobs once, and the operator sees why.
+export spot_checks=yes
 segments=always
 broker_anew
 house_start --no-segments

@@ -39,7 +39,7 @@ mount -t cgroup2 cgroup2 "$root/sys/fs/cgroup"
 mkdir "$root/opt/tests" "$root/opt/out"
 mount --bind "$work/out" "$root/opt/out"
 cp -r packaging "$root/opt/"
-cp -r tests/e2e tests/features/service "$root/opt/tests/"
+cp -r --parents tests/e2e tests/features/service "$root/opt/"
 strip -o "$root/opt/gradmill" "$gradmill"
 
 # Keep this machine's own services from starting in the container.
