@@ -17,6 +17,8 @@ train_alone long
 # limit, and how many there are depends on who got which task; so does the number of states that wait for an evaluation.
 broker_start --recheck-checkpoints 1
 worker_start house
+# A worker looks for GPUs by default, and the drivers that it loads for that are not ours to measure.
+export OCL_ICD_VENDORS=/dev/null CUDA_VISIBLE_DEVICES=
 worker_start idle --json --threads 0
 until_true ready idle
 
