@@ -1,5 +1,6 @@
 # These tests use the C library and the Python wheel as their users get them.
 gm_script_test(NAME library_symbols SCRIPT symbols.sh ARGS $<TARGET_FILE:gradmill_shared> $<TARGET_FILE_DIR:gradmill>)
+gm_script_test(NAME library_old_glibc SCRIPT old_glibc.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
 gm_script_test(NAME library_examples SCRIPT examples.sh LABELS ci
   ARGS $<TARGET_FILE:gradmill> ${CMAKE_COMMAND} ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER} $<TARGET_FILE:gradmill_shared>)
 gm_script_test(NAME library_missing_packages SCRIPT missing_packages.sh ARGS ${CMAKE_COMMAND} LABELS ci)
