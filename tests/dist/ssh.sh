@@ -24,5 +24,5 @@ host_boot bare
 laptop train job.json --vouch --ssh bare --out model
 has_trained model job
 says 'uploading this version'
-says 'untrusted key'
+says 'A vouched key alone signed'
 until_true is_clean bare
