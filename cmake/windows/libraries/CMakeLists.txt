@@ -94,7 +94,7 @@ add_library(PkgConfig::HWLOC ALIAS hwloc)
 # We use only nng's TCP streams, but its table of stream types refers to the others, so they must be
 # linked too.
 library_add(nng STATIC
-  SOURCES src/nng.c src/foundations/tensors/*.c src/platform/windows/*.c src/sp/*.c src/supplemental/tls/*.c
+  SOURCES src/nng.c src/core/*.c src/platform/windows/*.c src/sp/*.c src/supplemental/tls/*.c
           src/supplemental/websocket/stub.c
   EXCEPT "_test|core/aio" HEADERS include INCLUDE src
   DEFINE NNG_PRIVATE NNG_PLATFORM_WINDOWS NNG_ENABLE_IPV6 NNG_HAVE_TIMESPEC_GET _CRT_RAND_S NNG_RESOLV_CONCURRENCY=4
@@ -102,7 +102,7 @@ library_add(nng STATIC
 # When nng 1.10.1 stops an operation that was already cancelled, it does not wait for its
 # completion. On Windows the completion comes later, so a connection that timed out would crash the
 # program. This patch makes nng wait, as older versions do.
-file(READ ${GM_WINDOWS_TOOLS}/sources/nng/src/foundations/tensors/aio.c aio)
+file(READ ${GM_WINDOWS_TOOLS}/sources/nng/src/core/aio.c aio)
 string(REGEX REPLACE "else {[\n\t]*nni_task_abort\\(&aio->a_task\\);" "else {" aio "${aio}")
 file(CONFIGURE OUTPUT aio.c CONTENT "@aio@" @ONLY)
 target_sources(nng PRIVATE ${made}/aio.c)
