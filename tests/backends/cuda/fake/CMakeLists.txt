@@ -66,7 +66,7 @@ endfunction()
 if(WIN32)
   set_property(SOURCE ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp PROPERTY LANGUAGE C)
   set_property(SOURCE ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp APPEND PROPERTY COMPILE_OPTIONS
-    -xc++ -fno-exceptions -fno-rtti -isystem${GM_WINDOWS_TOOLS}/zig/home/lib/libcxx/include -D_LIBCPP_ABI_VERSION=1
+    -xc++ -std=c++23 -fno-exceptions -fno-rtti -isystem${GM_WINDOWS_TOOLS}/zig/home/lib/libcxx/include -D_LIBCPP_ABI_VERSION=1
     -D_LIBCPP_ABI_NAMESPACE=__1 -D_LIBCPP_HARDENING_MODE=_LIBCPP_HARDENING_MODE_NONE
     -D_LIBCPP_ASSERTION_SEMANTIC_DEFAULT=_LIBCPP_ASSERTION_SEMANTIC_IGNORE)
   fake_library(fake_cuda nvcuda.dll ${whole})
