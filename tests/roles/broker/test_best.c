@@ -11,8 +11,9 @@
 static struct story story;
 static uint32_t lowest; /* The fake validation loss is lowest at this step. */
 static float dip = 1;   /* the validation loss at the step `lowest` */
-/* First `readable` reads of results succeed, and then `unreadable` reads fail. */
-static int readable, unreadable;
+static int unreadable;  /* So many reads of results fail. */
+static uint32_t
+    lost_parts; /* This has a bit for each task of an evaluation whose result is gone. */
 static struct gm_broker_blobs desk_blobs;
 
 static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
@@ -31,7 +32,7 @@ static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t 
             memcpy(out, &count, sizeof count);
         else
             continue;
-        return readable-- <= 0 && unreadable-- > 0 ? GM_NOT_FOUND : GM_OK;
+        return unreadable-- > 0 || (lost_parts >> task->id.index & 1) ? GM_NOT_FOUND : GM_OK;
     }
     return desk_blobs.read(ctx, root, offset_bytes, out, size_bytes);
 }
@@ -98,21 +99,24 @@ Test(best, no_step_begins_before_an_evaluation_that_may_end_the_job)
     job_end_expect(20, 10);
 }
 
-/* The broker reads an evaluation's newest result first, and then the others in order, which decides
-   the reads that fail here. */
-Test(best, an_evaluation_keeps_its_results_across_restarts_and_repeats_only_lost_ones)
+Test(best, an_evaluation_keeps_its_results_across_restarts_and_repeats_lost_ones_for_free)
 {
     patience = 1;
     evaluate_tasks = 3;
     job_open(10);
     run_to(&story, 10);
-    readable = 2;
-    unreadable = 2;
+    const uint64_t before_nano = job_of(&story)->budget.spent_nano;
+    uint64_t task_nano = 0;
     for (int i = 0; i < 3 + 2; i++) {
+        /* The third task finds two results gone, and the fourth replaces the first of them. */
+        lost_parts = i == 2 ? 1 | 2 : i == 3 ? 2 : 0;
         gm_desk_restart(&story.desk);
         cr_assert(!task_do(&story, HONEST, false), "the job goes on after %d tasks", i);
         cr_assert(task_do(&story, HOUSE, false));
+        task_nano = i == 0 ? job_of(&story)->budget.spent_nano - before_nano : task_nano;
     }
+    cr_assert_gt(task_nano, 100);
+    cr_assert_eq((job_of(&story)->budget.spent_nano - before_nano + task_nano / 2) / task_nano, 3);
     cr_assert(task_do(&story, HONEST, false));
     cr_assert_eq(gm_best_loss(gm_buf_view(&job_of(&story)->losses.curve), 10), dip);
     (void)run(&story, false);

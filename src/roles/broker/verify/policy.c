@@ -107,29 +107,34 @@ static enum gm_status evaluation_end(struct gm_broker *broker, struct gm_broker_
     return gm_broker_job_evaluated(broker, job);
 }
 
+struct evaluation {
+    bool ended;
+    uint32_t loss;
+    struct gm_broker_task *lost; /* the first part to compute again, or NULL */
+};
+
 /* Evaluations stand beside the chain of states: NaN in one says nothing against the weights that
    the next step does not say itself, and stopping for it would make the end depend on when it ran.
    Only a job with early stopping waits for them.
 
    An earlier result may have been lost since it came, as by a restore, and is computed again. If
    the newest one cannot be read, that would not help, and the loss stays unknown. */
-static enum gm_status evaluation_take(struct gm_broker *broker, struct gm_broker_job *job,
-                                      const struct gm_broker_task *newest)
+static struct evaluation evaluation_read(const struct gm_broker *broker,
+                                         const struct gm_broker_job *job,
+                                         const struct gm_broker_task *newest)
 {
     struct gm_evaluation_part parts[GM_EVALUATION_TASKS_MAX];
     const uint32_t step = newest->id.step, count = gm_evaluation_task_count(&job->recipe);
-    if (!parts_accepted(job, step))
-        return GM_OK;
+    if (newest->id.kind != GM_TASK_EVALUATE || !parts_accepted(job, step))
+        return (struct evaluation){0};
     if (!part_read(broker, newest, &parts[newest->id.index]))
-        return evaluation_end(broker, job, step, GM_LOSS_UNKNOWN);
+        return (struct evaluation){.ended = true, .loss = GM_LOSS_UNKNOWN};
     for (uint32_t i = 0; i < count; i++) {
         struct gm_broker_task *task = part_find(job, step, i);
         if (task != newest && !part_read(broker, task, &parts[i]))
-            GM_TRY(gm_broker_job_reset(broker, job, task));
+            return (struct evaluation){.lost = task};
     }
-    return parts_accepted(job, step)
-               ? evaluation_end(broker, job, step, gm_evaluation_loss_bits(parts, count))
-               : GM_OK;
+    return (struct evaluation){.ended = true, .loss = gm_evaluation_loss_bits(parts, count)};
 }
 
 static enum gm_status accept(struct gm_broker *broker, struct gm_broker_job *job,
@@ -141,6 +146,10 @@ static enum gm_status accept(struct gm_broker *broker, struct gm_broker_job *job
     gm_broker_mark_set(&task->mark);
     job->touched = true;
     job->dirty = true;
+    const struct evaluation evaluation = evaluation_read(broker, job, task);
+    /* The buyer has paid for the lost part, and will pay again, so the operator waives this one. */
+    if (evaluation.lost != NULL && gm_broker_is_house(broker, &lease->key))
+        lease->price = 0;
     GM_TRY(
         gm_broker_lease_settle(broker, lease, task->traced ? GM_SETTLE_USED : GM_SETTLE_UNTRACED));
     if (!gm_broker_is_sites(job, task->id.kind))
@@ -148,9 +157,11 @@ static enum gm_status accept(struct gm_broker *broker, struct gm_broker_job *job
     if (!task->traced && task->id.kind == GM_TASK_GRADIENT &&
         !gm_broker_is_house(broker, &task->key))
         GM_TRY(gm_alarm_shard(broker, job, task));
-    if (task->id.kind == GM_TASK_EVALUATE)
-        return evaluation_take(broker, job, task);
-    if (task->diverged)
+    if (evaluation.lost != NULL)
+        return gm_broker_job_reset(broker, job, evaluation.lost);
+    if (evaluation.ended)
+        return evaluation_end(broker, job, task->id.step, evaluation.loss);
+    if (task->id.kind == GM_TASK_EVALUATE || task->diverged)
         return GM_OK;
     if (task->id.kind == GM_TASK_INIT || task->id.kind == GM_TASK_UPDATE)
         job->maker = (struct gm_broker_seat){true, lease->key, lease->slot};
