@@ -31,7 +31,7 @@ click() { # CACHE FAILED-LINES
 }
 
 click home ''
-[ "$(grep -c '^passed: ' said.txt)" -eq 6 ] || fail "not all stages have run"
+[ "$(grep -c '^passed: ' said.txt)" -eq 7 ] || fail "not all stages have run"
 mkdir -p tree/scripts tree/examples
 cp "$sources/scripts/gpu-proof" tree/scripts/
 cp -R "$job" tree/examples/

@@ -18,7 +18,7 @@ struct gm_dir {
 };
 
 /* Creating a folder that already exists, such as a drive's root, may also fail for lack of rights,
-   so any failure on an existing path is reported as ERROR_ALREADY_EXISTS. */
+   so any failure on an existing folder is reported as ERROR_ALREADY_EXISTS. */
 static DWORD folder_make(const char *path, bool is_private)
 {
     wchar_t wide[GM_WIDE_PATH_MAX];
@@ -26,7 +26,7 @@ static DWORD folder_make(const char *path, bool is_private)
     if (code == ERROR_SUCCESS)
         code = gm_win32_error_code(
             CreateDirectoryW(wide, is_private ? gm_security_private_attributes() : NULL));
-    return code != ERROR_SUCCESS && gm_path_is_taken(path) ? ERROR_ALREADY_EXISTS : code;
+    return code != ERROR_SUCCESS && gm_path_is_folder(path) ? ERROR_ALREADY_EXISTS : code;
 }
 
 enum gm_status gm_dir_create(const char *path, gm_file_mode mode, struct gm_error *err)
