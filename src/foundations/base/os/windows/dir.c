@@ -5,6 +5,7 @@
 
 #include "foundations/base/file.h"
 #include "foundations/base/mem.h"
+#include "foundations/base/os/file_name.h"
 #include "foundations/base/os/windows/native.h"
 
 enum { UNIQUE_LETTERS = 6 };
@@ -18,7 +19,8 @@ struct gm_dir {
 };
 
 /* Creating a folder that already exists, such as a drive's root, may also fail for lack of rights,
-   so any failure on an existing folder is reported as ERROR_ALREADY_EXISTS. */
+   so any failure on an existing path is reported as ERROR_ALREADY_EXISTS. A device such as "aux"
+   seems to exist everywhere, but it is its name that is at fault. */
 static DWORD folder_make(const char *path, bool is_private)
 {
     wchar_t wide[GM_WIDE_PATH_MAX];
@@ -26,7 +28,12 @@ static DWORD folder_make(const char *path, bool is_private)
     if (code == ERROR_SUCCESS)
         code = gm_win32_error_code(
             CreateDirectoryW(wide, is_private ? gm_security_private_attributes() : NULL));
-    return code != ERROR_SUCCESS && gm_path_is_folder(path) ? ERROR_ALREADY_EXISTS : code;
+    if (code == ERROR_SUCCESS || !gm_path_is_taken(path))
+        return code;
+    const char *name = gm_path_name(path);
+    return gm_path_is_folder(path) || gm_file_name_is_safe(name, strlen(name))
+               ? ERROR_ALREADY_EXISTS
+               : ERROR_INVALID_NAME;
 }
 
 enum gm_status gm_dir_create(const char *path, gm_file_mode mode, struct gm_error *err)
