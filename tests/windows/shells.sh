@@ -40,7 +40,7 @@ expect 0 '"####' eval --help-all
 
 # The suggested options must contain no quotes that a shell could strip, and must work.
 tar -xJf "$sources/tests/stored/version3.txz" --no-same-owner base
-echo '{% for m in messages %}{{ m.content }}{{ eos_token }}{% endfor %}' >base/chat_template.jinja
+echo '{% for m in messages %}{{ m.content }}<|end|>{% endfor %}' >base/chat_template.jinja
 { echo text,category && seq 20 | sed 's/.*/number &,odd/'; } >labels.csv
 expect 0 'to train a classifier' init base labels.csv --out plain.json
 advice=$(sed -n "s/^gradmill init: warning: .*, use \(--set [^'\"]*\)$/\1/p" said.txt)

@@ -182,7 +182,8 @@ def test_pieces_without_their_model_file(tokenizer):
 
 def test_published_byte_pairs():
     llama = published("llama-bpe", "{1,3}", True, "<|begin_of_text|>", eos_token="<|eot_id|>")
-    adapter_train("llama", llama, head_dim=32, rope_parameters=LLAMA3)
+    ends = llama.eos_token_id  # Only we would also name another one in the GGUF file.
+    adapter_train("llama", llama, head_dim=32, rope_parameters=LLAMA3, eos_token_id=ends)
     assert compare("bf16")[0]["tokenizer.ggml.pre"] == "llama-bpe"
     qwen = published("qwen2", "", False, None, eos_token="<|im_end|>")
     for family, kind in (("qwen2", "f16"), ("qwen3", "q8_0")):
