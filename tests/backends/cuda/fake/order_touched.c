@@ -64,6 +64,21 @@ void fake_order_launch(bool running)
     HOOK(unaligned_read##n, n, false)                                                              \
     HOOK(unaligned_write##n, n, true)
 
+/* The hooks of atomic accesses must also make them. */
+uint32_t __tsan_atomic32_load(const uint32_t *at, int order)
+{
+    (void)order;
+    memory_access_record(at, sizeof *at, false);
+    return *at;
+}
+
+void __tsan_atomic32_store(uint32_t *at, uint32_t value, int order)
+{
+    (void)order;
+    memory_access_record(at, sizeof *at, true);
+    *at = value;
+}
+
 HOOKS(1)
 HOOKS(2)
 HOOKS(4)
