@@ -171,7 +171,8 @@ set(GM_TEST_ENVIRONMENT
   POCL_CACHE_DIR=${pocl_cache}
   GM_CHECK_CACHE=${GM_CHECK_CACHE}
   # The leak check of gcc 12 guesses the size of a loaded library's thread-local storage, and may crash on its guess.
-  ASAN_OPTIONS=allocator_may_return_null=1:intercept_tls_get_addr=0
+  # PoCL's LLVM replaces a thread's signal stack with one from malloc, which AddressSanitizer would unmap as its own.
+  ASAN_OPTIONS=allocator_may_return_null=1:intercept_tls_get_addr=0:use_sigaltstack=0
   LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/lsan.txt:print_suppressions=0
   UBSAN_OPTIONS=print_stacktrace=1
   TSAN_OPTIONS=allocator_may_return_null=1)
