@@ -103,7 +103,7 @@ def update_compare(base, temperature, recipe=False):
         optimizer={"name": "sgd", "lr": 1.0},
         out=f"at-{temperature}-{recipe}",
     )
-    private = run.out.with_suffix(".private")
+    private = pathlib.Path(f"{run.out}.private")
     record = [json.loads(line) for line in (private / "rollouts.jsonl").open()]
     theirs = trl_update(base, "start", record, temperature, recipe)
     ours = load_file(run.out / "adapter_model.safetensors")
