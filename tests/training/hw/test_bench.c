@@ -4,6 +4,7 @@
 #include "gm_folder.h"
 #include "gm_test.h"
 #include "training/hw/bench/bench.h"
+#include "training/hw/bench/bench_impl.h"
 
 struct watcher {
     uint32_t asked, stop_at; /* stops when asked this often; 0: never */
@@ -134,6 +135,29 @@ Test(bench, a_device_is_measured_again_after_a_burst_of_load)
     cr_assert_gt(copies, SLOW_COPIES, "the report keeps the slow copies as its roofline");
     gm_report_free(report);
     device->ops->close(device);
+}
+
+static bool has_a_figure(void *ctx)
+{
+    const struct gm_report_device *out = ctx;
+    return out->figures.count > 0;
+}
+
+Test(bench, a_model_far_slower_than_the_matmuls_gets_a_smaller_batch)
+{
+    struct gm_report *report = gm_report_new();
+    struct gm_report_device *out = &report->devices[0];
+    const struct gm_bench_calls calls = {.stop = has_a_figure, .ctx = out};
+    struct gm_bench_state state = {.device = cpu_open(),
+                                   .options = &QUICK,
+                                   .calls = &calls,
+                                   .out = out,
+                                   .flops_per_s[GM_PROFILE_EXACT] = 1e15};
+    cr_assert_eq(gm_bench_training(&state, GM_PROFILE_EXACT, NULL), GM_CANCELLED);
+    cr_assert(has(&out->figures, GM_FIGURE_TOKENS, "small gpt"));
+    cr_assert(!has(&out->figures, GM_FIGURE_TOKENS, "small gpt, 256 x 256"));
+    gm_report_free(report);
+    state.device->ops->close(state.device);
 }
 
 Test(bench, stops_between_samples_when_asked)

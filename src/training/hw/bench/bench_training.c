@@ -5,7 +5,7 @@
 #include "training/hw/bench/bench_impl.h"
 #include "training/hw/train_step.h"
 
-enum { SIZES_MAX = 6 };
+enum { SIZE_COUNT = 6 };
 
 /* A model, and the batches to try: the largest that the device has memory and speed for. */
 struct subject {
@@ -14,7 +14,7 @@ struct subject {
     double step_s_max; /* gradients and update together are to last no longer */
     double
         flops_per_row; /* about; forward and backward, to know a size too large without building */
-    uint64_t sizes[SIZES_MAX][2]; /* (batch, seq) */
+    uint64_t sizes[SIZE_COUNT][2]; /* (batch, seq), the largest first */
 };
 
 #define NO_DROPOUT "\"resid_pdrop\":0,\"embd_pdrop\":0,\"attn_pdrop\":0}"
@@ -115,16 +115,24 @@ static void figure_describe(const struct sized *sized, struct gm_figure *figure)
                        sized->batch);
 }
 
-/* The first step warms up, the second says how many make a sample. */
-static enum gm_status figure_measure(struct sized *sized, struct gm_figure *figure,
+/* Builds the step, warms it up, and times it once. Afterwards, failed or not, gm_train_step_fini.
+ */
+static enum gm_status size_begin(struct sized *sized, double *seconds, struct gm_error *err)
+{
+    GM_TRY(gm_train_step_init(&sized->step, sized->state->device, sized->subject->config,
+                              sized->batch, sized->seq, sized->profile, err));
+    GM_TRY(gm_bench_next(sized->state->calls, sized->subject->name, err));
+    GM_TRY(steps_time(sized, 1, seconds, err));
+    return steps_time(sized, 1, seconds, err);
+}
+
+/* `seconds` is the time of one step, which says how many make a sample. */
+static enum gm_status figure_measure(struct sized *sized, double seconds, struct gm_figure *figure,
                                      struct gm_error *err)
 {
     char label[GM_FIGURE_LABEL_SIZE];
-    double seconds = 0;
     figure_describe(sized, figure);
     gm_figure_label(label, figure);
-    GM_TRY(steps_time(sized, 1, &seconds, err));
-    GM_TRY(steps_time(sized, 1, &seconds, err));
     uint32_t count = gm_bench_repeats(sized->state, seconds);
     figure->work *= count;
     figure->flops *= count;
@@ -141,11 +149,10 @@ static enum gm_status figure_measure(struct sized *sized, struct gm_figure *figu
 static enum gm_status size_bench(struct sized *sized, struct gm_error *err)
 {
     struct gm_figure figure;
-    enum gm_status status =
-        gm_train_step_init(&sized->step, sized->state->device, sized->subject->config, sized->batch,
-                           sized->seq, sized->profile, err);
+    double seconds = 0;
+    enum gm_status status = size_begin(sized, &seconds, err);
     if (status == GM_OK)
-        status = figure_measure(sized, &figure, err);
+        status = figure_measure(sized, seconds, &figure, err);
     gm_train_step_fini(&sized->step);
     GM_TRY(status);
     struct gm_figure *place = gm_report_figure_add(&sized->state->out->figures);
@@ -154,22 +161,45 @@ static enum gm_status size_bench(struct sized *sized, struct gm_error *err)
     return GM_OK;
 }
 
+static double step_s_max(const struct sized *sized)
+{
+    return sized->state->options->quick ? 0.15 : sized->subject->step_s_max;
+}
+
+/* Takes the subject's size `i`, and says whether its step is short enough at the matmuls' rate. */
+static bool size_take(struct sized *sized, size_t i)
+{
+    sized->batch = sized->subject->sizes[i][0];
+    sized->seq = sized->subject->sizes[i][1];
+    double flops = sized->subject->flops_per_row * (double)(sized->batch * sized->seq);
+    return flops / sized->state->flops_per_s[sized->profile] <= step_s_max(sized);
+}
+
+/* A model may run hundreds of times slower than the matmuls, as convolutions do in OpenCL on a CPU.
+   So the sizes are timed from the smallest upwards, up to the first that is too slow. */
+static enum gm_status size_choose(struct sized *sized, size_t *chosen, struct gm_error *err)
+{
+    for (*chosen = SIZE_COUNT - 1; *chosen > 0 && size_take(sized, *chosen - 1); --*chosen) {
+        double seconds = 0;
+        (void)size_take(sized, *chosen);
+        enum gm_status status = size_begin(sized, &seconds, err);
+        gm_train_step_fini(&sized->step);
+        if (status != GM_OK || seconds > step_s_max(sized))
+            return gm_bench_too_large(status) ? GM_OK : status;
+    }
+    return GM_OK;
+}
+
 static enum gm_status subject_bench(struct gm_bench_state *state, const struct subject *subject,
                                     enum gm_profile profile, struct gm_error *err)
 {
-    double rate = state->flops_per_s[profile];
-    double limit_s = state->options->quick ? 0.15 : subject->step_s_max;
-    for (size_t i = 0; i < SIZES_MAX && subject->sizes[i][0] > 0 && rate > 0; i++) {
-        struct sized sized = {.state = state,
-                              .subject = subject,
-                              .profile = profile,
-                              .batch = subject->sizes[i][0],
-                              .seq = subject->sizes[i][1]};
-        bool last = i + 1 == SIZES_MAX || subject->sizes[i + 1][0] == 0;
-        double flops = subject->flops_per_row * (double)(sized.batch * sized.seq);
-        if (flops / rate > limit_s && !(last && state->options->quick))
-            continue;
-        GM_TRY(gm_bench_next(state->calls, subject->name, err));
+    struct sized sized = {.state = state, .subject = subject, .profile = profile};
+    size_t chosen = 0;
+    if (state->flops_per_s[profile] <= 0)
+        return GM_OK;
+    GM_TRY(size_choose(&sized, &chosen, err));
+    for (size_t i = chosen; i < SIZE_COUNT && (size_take(&sized, i) || state->options->quick);
+         i++) {
         enum gm_status status = size_bench(&sized, err);
         if (!gm_bench_too_large(status))
             return status;
