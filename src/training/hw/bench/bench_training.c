@@ -115,8 +115,7 @@ static void figure_describe(const struct sized *sized, struct gm_figure *figure)
                        sized->batch);
 }
 
-/* Builds the step, warms it up, and times it once. Afterwards, failed or not, gm_train_step_fini.
- */
+/* Builds the step, warms it up, and times it once. The caller frees it, even after a failure. */
 static enum gm_status size_begin(struct sized *sized, double *seconds, struct gm_error *err)
 {
     GM_TRY(gm_train_step_init(&sized->step, sized->state->device, sized->subject->config,
