@@ -12,8 +12,8 @@ static struct story story;
 static uint32_t lowest; /* The fake validation loss is lowest at this step. */
 static float dip = 1;   /* the validation loss at the step `lowest` */
 static int unreadable;  /* So many reads of results fail. */
-static uint32_t
-    lost_parts; /* This has a bit for each task of an evaluation whose result is gone. */
+/* This has a bit for each task of an evaluation whose result is gone. */
+static uint32_t lost_parts;
 static struct gm_broker_blobs desk_blobs;
 
 static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
