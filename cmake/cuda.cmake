@@ -1,13 +1,20 @@
-# Sets GM_NVCC, unless the user has set it. A build for this machine prefers an nvcc that suits the
+# Sets GM_NVCC to an nvcc that works, unless the user has set it. A build for this machine prefers one that suits the
 # installed driver and GPUs.
 function(gm_nvcc_find)
-  if(NOT GM_NVCC AND NOT GM_PORTABLE AND NOT WIN32 AND NOT GM_CUDA STREQUAL "OFF")
-    execute_process(COMMAND sh ${PROJECT_SOURCE_DIR}/scripts/cuda-here --nvcc
-      OUTPUT_VARIABLE suitable OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
-    get_filename_component(folder "${suitable}" DIRECTORY)
-    find_program(GM_NVCC nvcc PATHS ${folder} NO_DEFAULT_PATH)
+  if(GM_NVCC)
+    return()
   endif()
-  find_program(GM_NVCC nvcc HINTS /usr/local/cuda/bin /opt/cuda/bin PATHS ${PROJECT_SOURCE_DIR}/build-nvcc/cuda/bin)
+  set(ask sh ${PROJECT_SOURCE_DIR}/scripts/cuda-here)
+  if(NOT GM_PORTABLE AND NOT WIN32 AND NOT GM_CUDA STREQUAL "OFF")
+    execute_process(COMMAND ${ask} --nvcc OUTPUT_VARIABLE found OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+  endif()
+  if(NOT found)
+    execute_process(COMMAND ${ask} --any-nvcc OUTPUT_VARIABLE found OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_VARIABLE faults)
+  endif()
+  if(faults AND NOT GM_CUDA STREQUAL "OFF")
+    message(WARNING "No nvcc here works, so there will be no CUDA kernels. scripts/install-deps --cuda fetches one.\n${faults}")
+  endif()
+  set(GM_NVCC "${found}" CACHE FILEPATH "the compiler of the CUDA kernels" FORCE)
   mark_as_advanced(GM_NVCC)
 endfunction()
 

@@ -40,8 +40,8 @@ caches_report() {
         }' "$CCACHE_STATSLOG"
 }
 
-prepare() { # OPTION-OF-INSTALL-DEPS
-    stage installing scripts/install-deps "$1"
+prepare() { # OPTIONS-OF-INSTALL-DEPS
+    stage installing scripts/install-deps "$@"
     caches_use
     gpus_here=$(scripts/cuda-here 2>/dev/null | sed -n 's/.*ARCHITECTURES=/;/p')
     # The tests compile only for Hopper (sm_90), which has every kernel, and for this machine's
@@ -108,12 +108,14 @@ check_fuzz() { # SECONDS
 }
 
 check_quick() {
-    prepare --tests
+    prepare --tests --gpu
     logs_begin
     trials_shorten
-    export CUDA_VISIBLE_DEVICES= # this build has no kernels, which every command would point out
-    suite "quick tests" build quick "-LE ^(all|long|lint|ci|ci_once)$" -DGM_TESTS=ON -DGM_BENCH=OFF -DGM_CUDA=OFF \
-        -DGM_WERROR=OFF
+    export CUDA_VISIBLE_DEVICES= # these tests are for the CPU
+    # The program in build/ is the one that the user goes on with, so it keeps the kernels for this machine's GPUs.
+    # shellcheck disable=SC2046 # options
+    suite "quick tests" build quick "-LE ^(all|long|lint|ci|ci_once)$" -DGM_TESTS=ON -DGM_BENCH=OFF -DGM_WERROR=OFF \
+        -U GM_CUDA_PTX $(scripts/cuda-here)
 }
 
 tracked_sums() { git ls-files -z 2>/dev/null | xargs -0 -r cksum 2>/dev/null || true; }

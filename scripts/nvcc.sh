@@ -18,6 +18,11 @@ gpus_ask() { # FIELD
     PATH=$PATH:/usr/lib/wsl/lib nvidia-smi --query-gpu="$1" --format=csv,noheader 2>/dev/null
 }
 
+# NVIDIA's driver can be installed without nvidia-smi, as by `ubuntu-drivers install --gpgpu`.
+driver_is_installed() {
+    [ -e /proc/driver/nvidia/version ] || PATH=$PATH:/usr/sbin:/sbin ldconfig -p 2>/dev/null | grep -q 'libcuda[.]so[.]1 '
+}
+
 # Sets $capabilities ("75;89"), $driver (550), and $driver_cuda, the newest major version of nvcc
 # whose kernels that driver loads. $card is the oldest compute capability that the functions below
 # must support, and starts as that of the oldest GPU. Fails if there is no GPU.
@@ -29,6 +34,9 @@ gpus_read() {
     driver_cuda=$((${driver:-0} >= 580 ? 13 : ${driver:-0} >= 525 ? 12 : 11))
     [ -n "$card" ]
 }
+
+# Makes the functions below ask only that an nvcc works, for a build that is meant for other machines.
+gpus_ignore() { capabilities=0 card=999 driver_cuda=99; }
 
 # Advances $card to the next newer GPU, so that an old display card does not keep the others from
 # using CUDA. Fails if $card is already the newest.
@@ -82,14 +90,26 @@ nvccs_list() {
     done | awk '!seen[$0]++'
 }
 
-nvcc_find() { # OLDEST-MAJOR-VERSION
+# Whether an nvcc makes machine code for the newest GPU, which runs that of its own major version.
+nvcc_is_native() { # NVCC
+    newest=$("$1" --list-gpu-code | tr -cd '0-9\n' | sort -n | tail -n 1)
+    [ $((newest / 10)) -ge $((${capabilities##*;} / 10)) ]
+}
+
+nvcc_find() { # OLDEST-MAJOR-VERSION [native]
     nvccs_list | while read -r candidate; do
-        if [ -z "$(nvcc_fault "$candidate")" ] && [ "$(nvcc_major "$candidate")" -ge "$1" ]; then
+        if [ -z "$(nvcc_fault "$candidate")" ] && [ "$(nvcc_major "$candidate")" -ge "$1" ] &&
+            { [ -z "${2:-}" ] || nvcc_is_native "$candidate"; }; then
             echo "$candidate"
             break
         fi
     done | grep .
 }
+
+# Our kernels have not been tried with nvcc 11, so it is the last resort.
+nvcc_choose() { nvcc_find 12 native || nvcc_find 12 || nvcc_find 11; }
+
+nvccs_faults() { nvccs_list | while read -r candidate; do nvcc_fault "$candidate"; done; }
 
 # The major version to install. nvcc 13 has dropped the cards before Turing, and 12 those before Maxwell.
 nvcc_wanted() {
@@ -100,7 +120,7 @@ nvcc_wanted() {
 nvcc_advice() {
     echo "Gradmill is built without CUDA kernels for the GPU of sm_$card, because no nvcc here suits it and driver $driver."
     ! in_wsl || echo "WSL2 has no OpenCL for NVIDIA's cards, so that GPU cannot be used."
-    faults=$(nvccs_list | while read -r candidate; do nvcc_fault "$candidate"; done)
+    faults=$(nvccs_faults)
     [ -z "$faults" ] || echo "$faults"
     case $faults in *NVCC_CCBIN*) return ;; esac
     echo "Install NVIDIA's CUDA toolkit $(nvcc_wanted) in its latest release (https://developer.nvidia.com/cuda-toolkit-archive), and build again."

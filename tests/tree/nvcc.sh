@@ -8,9 +8,9 @@ trap 'rm -rf "$work"' EXIT
 mkdir "$work/bin" "$work/a clone"
 cp -R run scripts cmake/cuda.cmake "$work/a clone/"
 cd "$work/a clone"
-sed -i 's,/usr/local/cuda,/none,; s,/opt/cuda,/none,; s,/usr/lib/wsl,/none,' scripts/nvcc.sh scripts/install-deps
+sed -i 's,/usr/local/cuda,/none,; s,/opt/cuda,/none,; s,/usr/lib/wsl,/none,; s,/proc/driver,/none,' scripts/nvcc.sh scripts/install-deps
 echo '#!/bin/sh' >scripts/toolchain
-for tool in awk cat cmake cp date dirname grep head ln mkdir mktemp ninja nproc paste realpath rm sed sh sleep sort tr uname; do
+for tool in awk cat cmake cp date dirname grep head ln mkdir mktemp ninja nproc paste realpath rm sed sh sleep sort tail tr uname; do
     ln -s "$(command -v $tool)" "$work/bin/"
 done
 
@@ -22,7 +22,7 @@ command_new() { # NAME BODY
 nvcc_new() { # NAME VERSION OLDEST-ARCHITECTURE [WHAT-COMPILING-DOES]
     command_new "$1" "case \$1 in
         --version) echo 'Cuda compilation tools, release $2, V$2.86' ;;
-        --list-gpu-code) printf 'sm_100\nsm_$3\n' ;;
+        --list-gpu-code) printf 'sm_${newest:-120}\nsm_$3\n' ;;
         *) ${4:-} ;;
     esac"
 }
@@ -68,8 +68,16 @@ expect 515 8.6 "${work##*/}/bin/nvcc$"
 nvcc_new nvcc 12.0 50 'echo "#error -- unsupported GNU version!"; exit 1'
 expect 580 8.9 'build-nvcc/.*/nvcc$'
 
-# If downloading nvcc fails, the build falls back to the CPU only.
+# A toolkit without machine code for the GPU is taken only if no other can be had, and the user is told.
+(newest=90 && nvcc_new nvcc 12.4 50)
+expect 580 12.0 'build-nvcc/.*/nvcc$'
+expect 580 9.0 "${work##*/}/bin/nvcc$"
 command_new pip 'exit 1'
+expect 580 12.0 'older than the GPU of sm_120'
+grep -q "${work##*/}/bin/nvcc$" said
+nvcc_new nvcc 12.0 50 'echo "#error -- unsupported GNU version!"; exit 1'
+
+# If downloading nvcc fails, the build falls back to the CPU only.
 expect 580 8.9 'unsupported GNU version'
 ! grep 'CUDA toolkit' said || exit 1 # another toolkit would bring no g++
 [ "$(env -i PATH="$work/bin" scripts/cuda-here 2>/dev/null)" = -DGM_CUDA=OFF ]
@@ -97,3 +105,21 @@ portable_expect() { # CAPABILITIES DRIVER PATTERN
 }
 portable_expect 75,89 550 '^75;89 with .*a clone/build-nvcc-12/bin/nvcc$'
 portable_expect 120 580 "^120 with .*${work##*/}/bin/nvcc$"
+
+# Without a GPU, --cuda fetches an nvcc if the installed one rejects the compiler, and CMake takes that one.
+rm -rf "$work/bin/nvidia-smi" build-*
+nvcc_new from-pypi 13.5 75
+nvcc_new nvcc 13.0 75 'echo "#error -- unsupported GNU version!"; exit 1'
+configured() { # PATTERN
+    env -i PATH="$work/bin" cmake -S . -B build-any -G Ninja >said 2>&1
+    tr -s '\n ' ' ' <said | grep -q "$1" || { cat said && echo "FAILED: expected \"$1\"" && exit 1; }
+}
+configured 'No nvcc here works.*install-deps --cuda.*unsupported GNU version'
+env -i PATH="$work/bin" scripts/install-deps --cuda >said
+configured ' with [^ ]*a clone/build-nvcc/.*/nvcc'
+
+# A driver without nvidia-smi is not passed over in silence.
+command_new ldconfig :
+[ "$(env -i PATH="$work/bin" scripts/cuda-here 2>&1)" = -DGM_CUDA=OFF ]
+command_new ldconfig 'echo "	libcuda.so.1 (libc6,x86-64) => /lib/libcuda.so.1"'
+env -i PATH="$work/bin" scripts/cuda-here 2>&1 | grep -q 'nvidia-utils'

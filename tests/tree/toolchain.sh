@@ -9,7 +9,7 @@ trap 'rm -rf "$work"' EXIT
 mkdir "$work/bin" "$work/scripts"
 cp scripts/toolchain scripts/conda-create "$work/scripts/"
 cd "$work"
-for tool in dirname realpath rm sed uname; do ln -s "$(command -v $tool)" bin/; done
+for tool in cut dirname ln mkdir realpath rm sed uname; do ln -s "$(command -v $tool)" bin/; done
 
 command_new() { # NAME BODY
     printf '#!/bin/sh\nPATH="%s"\n%s\n' "$PATH" "$2" >"bin/$1"
@@ -41,6 +41,20 @@ expect 1 'missing: GCC 16 [.]' alone scripts/toolchain --check
 expect 1 'cannot do without GCC 16,.*micromamba' alone scripts/toolchain
 expect 1 'CC names cc, but' alone CC=cc scripts/toolchain
 expect 1 'version 15.*needs GCC 16 or clang 22.*delete' "$cmake" -S "$sources" -B build -DCMAKE_C_COMPILER="$work/bin/cc"
+
+# The compiler of a package gcc-16 is found beside an older cc.
+command_new gcc-16 "exec '$compiler' -w -U__GNUC__ -D__GNUC__=16 \"\$@\""
+expect 0 '^[.]$' alone scripts/toolchain
+[ "$(readlink build-toolchain/bin/cc)" = "$work/bin/gcc-16" ]
+rm -r bin/gcc-16 build-toolchain
+
+# sudo hides the folder where micromamba's installer has put it.
+mkdir -p home/.local/bin
+command_new micromamba 'exit 1'
+mv bin/micromamba home/.local/bin/
+command_new getent "echo user:x:1000:1000::$work/home:/bin/sh"
+expect 1 'installing from conda-forge' alone HOME=/nowhere SUDO_USER=user scripts/toolchain
+expect 1 'installing from conda-forge' alone HOME="$work/home" scripts/toolchain
 
 # This CMake accepts anything but the project's own requirement.
 command_new cmake "! grep -qxF '$(head -n 1 "$sources/CMakeLists.txt")'"

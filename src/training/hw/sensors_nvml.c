@@ -60,6 +60,7 @@ struct nvml_sensors {
     struct gm_sensors base;
     struct nvml nvml;
     void *device;
+    void *part;                 /* This MIG slice, or else the device, lists the processes. */
     bool shared;                /* by the parts of a GPU, of which this is one */
     struct processes computing; /* This list is from the last reading. */
     struct processes strangers; /* These computed when the device was last seen closed. */
@@ -125,13 +126,13 @@ static bool device_find(const struct nvml *nvml, const struct gm_device_info *in
     return nvml->nvmlDeviceGetHandleByUUID(info->id, out) == SUCCESS;
 }
 
-/* What is cut off a GPU for itself has its address, but memory of its own. */
+/* What is cut off a GPU for itself has its address, but memory and processes of its own. */
 static bool is_part(const struct gm_device_info *info)
 {
     return strncmp(info->id, "MIG-", 4) == 0;
 }
 
-static bool memory_find(const struct nvml *nvml, const struct gm_device_info *info, void **out)
+static bool part_find(const struct nvml *nvml, const struct gm_device_info *info, void **out)
 {
     return is_part(info) ? nvml->nvmlDeviceGetHandleByUUID(info->id, out) == SUCCESS
                          : device_find(nvml, info, out);
@@ -144,7 +145,7 @@ bool gm_hw_nvml_memory_free(const struct gm_device_info *device, uint64_t *out_b
     unsigned long long memory[3] = {0};
     if (!nvml_load(&nvml) || nvml.nvmlInit_v2() != SUCCESS)
         return false;
-    bool found = memory_find(&nvml, device, &handle) &&
+    bool found = part_find(&nvml, device, &handle) &&
                  nvml.nvmlDeviceGetMemoryInfo(handle, memory) == SUCCESS;
     (void)nvml.nvmlShutdown();
     *out_bytes = memory[1];
@@ -169,7 +170,7 @@ static void processes_read(const struct nvml_sensors *sensors, processes_call ca
                            struct processes *out)
 {
     out->count = PROCESSES_MAX;
-    out->status = call != NULL ? call(sensors->device, &out->count, out->list) : NOT_SUPPORTED;
+    out->status = call != NULL ? call(sensors->part, &out->count, out->list) : NOT_SUPPORTED;
     if (out->status != SUCCESS || out->count > PROCESSES_MAX)
         out->count = 0;
 }
@@ -236,7 +237,7 @@ static void loads_add(struct nvml_sensors *sensors, unsigned long long *since_us
     const struct sample *samples = sensors->samples;
     unsigned count = SAMPLES_MAX;
     if (sensors->nvml.samples == NULL ||
-        sensors->nvml.samples(sensors->device, sensors->samples, &count, *since_us) != SUCCESS ||
+        sensors->nvml.samples(sensors->part, sensors->samples, &count, *since_us) != SUCCESS ||
         count > SAMPLES_MAX)
         return;
     for (uint32_t i = 0; i < out->count; i++) {
@@ -355,7 +356,8 @@ enum gm_status gm_sensors_nvml_open(const struct gm_device_info *device, struct 
     if (!nvml_load(&nvml) || nvml.nvmlInit_v2() != SUCCESS)
         return GM_OK;
     struct nvml_sensors *sensors = gm_mem_new(1, sizeof *sensors);
-    if (sensors == NULL || !device_find(&nvml, device, &sensors->device)) {
+    if (sensors == NULL || !device_find(&nvml, device, &sensors->device) ||
+        !part_find(&nvml, device, &sensors->part)) {
         enum gm_status status =
             sensors == NULL ? gm_error_set(err, GM_NO_MEMORY, "no memory to read sensors") : GM_OK;
         gm_mem_free(sensors);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "backends/cuda/device.h"
 #include "foundations/base/mem.h"
 #include "gm_test.h"
 #include "kit.h"
@@ -271,6 +272,13 @@ Test(cuda_device, a_lost_device_says_so_to_everything_and_lets_go)
     cr_assert_eq(ops->wait(s.device, &err), GM_UNAVAILABLE);
     cr_assert_eq(run(&s, &err), GM_UNAVAILABLE);
     setup_free(&s);
+}
+
+Test(cuda_device, errors_of_the_loader_and_of_mps_are_no_faults_of_ours)
+{
+    cr_assert_eq(gm_cuda_status(227), GM_UNSUPPORTED);
+    for (unsigned code = 805; code <= 809; code++)
+        cr_assert_eq(gm_cuda_status(code), GM_UNAVAILABLE, "%u", code);
 }
 
 /* What opening a device says after it was lost to this error. */

@@ -26,7 +26,8 @@
      printf 'temperature 91\nfail power 999\ngraphics 4242 6000 90\n' >new && mv new
    "$GM_FAKE_NVML/1"
 
-   Without GM_FAKE_NVML there is one fixed card, FIXED_CARD, a part of which is a device as well. */
+   Without GM_FAKE_NVML there is one fixed card, FIXED_CARD, a part of which is a device as well.
+   Only the caller uses that part. */
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -85,7 +86,7 @@ static const char *folder(void)
 static bool text_read(const char *handle, char text[TEXT_SIZE])
 {
     char path[4096];
-    snprintf(text, TEXT_SIZE, "%s", FIXED_CARD);
+    snprintf(text, TEXT_SIZE, "%s", handle == &the_part ? "" : FIXED_CARD);
     if (folder() == NULL)
         return true;
     snprintf(path, sizeof path, "%s/%d", folder(), (int)(handle - handles));

@@ -53,7 +53,7 @@ Test(nvml, the_memory_that_others_use_on_a_gpu_is_not_free)
     cr_assert_eq(gm_hw_memory_free(&strange, "/proc", "/sys"), UINT64_C(8) << 30);
 }
 
-Test(nvml, a_part_of_a_gpu_has_its_own_memory_and_no_power_of_its_own)
+Test(nvml, a_part_of_a_gpu_has_its_own_memory_and_programs_and_no_power_of_its_own)
 {
     const struct gm_device_info part = {.backend = "cuda",
                                         .id = "MIG-0001",
@@ -65,6 +65,7 @@ Test(nvml, a_part_of_a_gpu_has_its_own_memory_and_no_power_of_its_own)
     cr_assert_eq(gm_sensors_open(&part, "/sys", &sensors, NULL), GM_OK);
     gm_sensors_read(sensors, 1, &reading);
     cr_assert(reading.has_clock && reading.has_temperature && !reading.has_power);
+    cr_assert(reading.has_others && reading.others == 0, "the neighbour's program is counted");
     gm_sensors_close(sensors);
 }
 
