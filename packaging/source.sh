@@ -26,3 +26,8 @@ documents_copy() { # FOLDER
         cp "$file" "$1/$file"
     done
 }
+
+# Copies the proof on a GPU and the benchmark, but not the examples that they read.
+gpu_scripts_copy() { # FOLDER
+    cp --parents scripts/gpu-proof scripts/seeded_model.py bench/gpu/run bench/gpu/*.py bench/market/market.py "$1/"
+}

@@ -40,9 +40,12 @@ endif()
 gm_script_test(NAME cli_gpu_proof_opencl SCRIPT gpu_proof.sh ARGS $<TARGET_FILE:gradmill> opencl LABELS all devices)
 gm_script_test(NAME cli_gpu_proof_speed SCRIPT gpu_proof.sh ARGS $<TARGET_FILE:gradmill> speed LABELS all peers)
 gm_script_test(NAME cli_gpu_proof_pins SCRIPT gpu_proof_pins.sh ARGS $<TARGET_FILE:gradmill> LABELS all peers)
+gm_script_test(NAME cli_gpu_bench_peers SCRIPT gpu_bench.sh ARGS $<TARGET_FILE:gradmill> peers LABELS all peers)
 gm_script_test(NAME cli_modal_launcher SCRIPT modal_launcher.sh LABELS all peers)
 if(TARGET fake_cuda)
   gm_script_test(NAME cli_gpu_proof_cuda SCRIPT gpu_proof.sh
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
+  gm_script_test(NAME cli_gpu_bench_cuda SCRIPT gpu_bench.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
   gm_script_test(NAME cli_devices_cuda SCRIPT devices_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)

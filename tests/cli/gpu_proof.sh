@@ -29,9 +29,9 @@ if [ "$2" = opencl ] || [ "$2" = speed ]; then
     "$gradmill" devices --no-test | grep -q '^opencl:0' || { echo "SKIPPED: there is no OpenCL device" && exit 77; }
     [ "$2" = opencl ] || python=${GM_PYTHON:-python3}
     [ "$2" = opencl ] || "$python" -c 'import peft, bitsandbytes' || exit 77
-    proof pocl '' --device opencl:0 --speed-options '--model HuggingFaceTB/SmolLM2-135M-Instruct --seq 32 --steps 2'
+    proof pocl '' --device opencl:0 --speed-options=--small
     said 'tensor24/2: passed, emulated'
-    [ "$2" = opencl ] || { said '[0-9] tokens/s in int8/2' && said '[0-9] tokens/s in PEFT'; }
+    [ "$2" = opencl ] || { said '[0-9] tokens/s in Gradmill' && said '[0-9] tokens/s in PEFT'; }
     no_row pocl 'no result of a GPU'
     exit 0
 fi
@@ -40,6 +40,7 @@ export LD_LIBRARY_PATH="$2" OCL_ICD_VENDORS=/dev/null GM_FAKE_CUDA_CAPABILITY=89
 unset CUDA_VISIBLE_DEVICES
 cuda_kernels_need
 proof well ''
+said 'with the seeded base and the published model$'
 for line in 'exact-f32/1: passed, native' 'int8/1: passed, native' 'int8/2: passed, native' 'tensor24/2: passed, native' 'tensor25/2: passed, emulated'; do
     said "$line"
 done
@@ -62,18 +63,18 @@ no_row well 'stand-in driver'
 cp -R well card
 sed -i 's/Fake 0/<b>A|100/; s/[.]fake//' card/devices.log
 ! tree/scripts/gpu-proof --table well card >said.txt || fail "the stand-in is in the table"
-said '^| ?b?A?100 (sm_89) | .*CUDA 13.0 | [0-9a-z]* | [1-9][0-9]* of [0-9]*, only relu | passed, 5 of 5 | exact-f32/1, int8/1, int8/2, tensor24/2 | passed | passed |'
+said '^| ?b?A?100 (sm_89) | .*CUDA 13.0 | [0-9a-z]* | [1-9][0-9]* of [0-9]*, only relu | seeded, published | passed, 5 of 5 | exact-f32/1, int8/1, int8/2, tensor24/2 | passed | passed |'
 echo 'train f32 exact-f32/1 0' >card/pins.txt
 no_row card 'another job'
 
 # The start-up test does not run this kernel, which only training needs.
 GM_FAKE_CUDA_WRONG=gm_k_reciprocal_count proof kernel hashes
 said 'exact-f32/1: FAILED, the hash is'
-[ "$(echo kernel/*.safetensors)" = kernel/gradients-f32.safetensors ] || fail "not the first gradients were kept"
+[ "$(echo kernel/*.safetensors)" = kernel/seeded-gradients-f32.safetensors ] || fail "not the first gradients were kept"
 # shellcheck disable=SC2016 # The program's wrapper expands it.
 echo 'generate set -- "$@" --seed 5' >fault
 proof answers decoding
-said '0 of 8 answers'
+said '0 of 16 answers'
 
 # Tensor cores that fail are emulated, so the right hash proves nothing about them.
 GM_FAKE_CUDA_TENSOR_BITS_OFF=1 proof bits kernels
@@ -89,5 +90,6 @@ said 'hang, stopped after 90 s'
 ! grep -qs '^State:.*sleeping' "/proc/$(cat sleeper)/status" || fail "the hung command's child lives on"
 
 kill "$server"
-HF_HOME=$folder/empty proof offline 'hashes decoding'
-said 'the model could not be downloaded: exit code [1-9]; .*gradmill pull'
+HF_HOME=$folder/empty proof offline ''
+said 'with the seeded base; the published model could not be had: exit code [1-9]; .*gradmill pull'
+said ' 8 of 8 answers'

@@ -12,3 +12,5 @@ endforeach()
 gm_script_test(NAME dist_image SCRIPT image.sh ARGS ${CMAKE_BINARY_DIR}/dist $<TARGET_FILE:gradmill>)
 set_tests_properties(dist_image PROPERTIES TIMEOUT 1200)
 gm_script_test(NAME dist_ssh SCRIPT ssh.sh ARGS ${CMAKE_BINARY_DIR}/dist)
+gm_script_test(NAME dist_gpu_kit SCRIPT gpu_kit.sh ARGS ${CMAKE_BINARY_DIR})
+set_tests_properties(dist_gpu_kit PROPERTIES TIMEOUT 1800) # the stand-in driver is slow

@@ -20,6 +20,7 @@ HF_ENDPOINT=http://127.0.0.1:$(cat port.txt)
 export HF_ENDPOINT
 job=$unpacked/examples/proof
 sed -i "s/@[0-9a-f]*/@$(printf '5ee1%.0s' 1 2 3 4 5 6 7 8 9 10)/" "$job/job.json"
+sed -i 's/"base": "proof"/"base": "tiny"/' "$job/seeded.json"
 sed -i '11,$d' "$unpacked/examples/chat/chats.jsonl"
 HF_HOME=$PWD/linux "$sources/scripts/gpu-proof" --pin --job "$job" "$linux" pinned
 cp pinned/pins.txt "$job/"
@@ -39,9 +40,9 @@ cp -R "$job" tree/examples/
 grep -q 'stand-in driver' said.txt || fail "$(cat said.txt)"
 sed -i 's/Fake 0/Card/; s/[.]fake//' "$unpacked/gpu-proof-1/devices.log"
 tree/scripts/gpu-proof --table "$unpacked/gpu-proof-1" | tee said.txt
-grep -q 'only relu | passed, 5 of 5 | exact-f32/1, int8/1, int8/2, tensor24/2 | passed | not run | not run |' said.txt || fail "another row"
+grep -q 'only relu | published | passed, 5 of 5 | exact-f32/1, int8/1, int8/2, tensor24/2 | passed | not run | not run |' said.txt || fail "another row"
 
-sed -i '/^train int8 /s/ [0-9a-f]*$/ 0123456789/; $s/$/1/' "$job/pins.txt"
+sed -i '/^train int8 /s/ [0-9a-f]*$/ 0123456789/; /^answer /s/$/1/' "$job/pins.txt"
 click home 'the hash of int8/1|decoding'
 [ -s "$unpacked/gpu-proof-2/gradients-int8.safetensors" ] || fail "no gradients were kept"
 
