@@ -2,7 +2,8 @@
 
 The sample stopped-misread comes from release f218569, with input files that this release misread.
 The sample stopped-overrides has overridden config fields and a run.json.
-tests/cli/no_silent_loss.py resumes both.
+The sample stopped-fast comes from release 30a5275, which gave fast/1 its base in f32.
+tests/cli/no_silent_loss.py resumes them.
 """
 
 import json
@@ -38,7 +39,8 @@ with tempfile.TemporaryDirectory() as folder:
             {"prompt": json.dumps([said("user", "Fog?")]), "completion": "Aye.", "kto_tag": False},
             {"messages": [said("user", "Two?"), call], "functions": [tool]},
         ]
-    job(rows, adapter={"from": "first"}, train={"steps": 200, "seq": 256})
+    fast = {"version": None, "profile": "fast/1"} if name == "stopped-fast" else {}
+    job(rows, adapter={"from": "first"}, train={"steps": 200, "seq": 256}, **fast)
     done = subprocess.run([*train, "whole"], check=True, capture_output=True).stdout
     write("params.txt", json.loads(done.splitlines()[-1])["params"])
     with subprocess.Popen([*train, "out"], stdout=subprocess.PIPE) as run:
