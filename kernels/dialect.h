@@ -76,7 +76,8 @@
 
 #define GM_GROUP_KERNEL(n) __kernel __attribute__((reqd_work_group_size(n, 1, 1)))
 #define GM_GROUP_PARAMS
-#define GM_GROUP(d)    ((gm_u64)get_group_id(d))
+/* A launch in parts has an offset, which OpenCL leaves out of a group's number. */
+#define GM_GROUP(d)    ((gm_u64)(get_group_id(d) + get_global_offset(d) / get_local_size(d)))
 #define GM_LOCAL_ID    ((gm_u32)get_local_id(0))
 #define GM_LOCAL_MEM   __local
 #define GM_LOCAL_BYTES 32768
@@ -159,22 +160,28 @@ GM_FN float gm_bits_f32(gm_u32 bits)
 #endif
 
 /* Compiled with -fmad=false; the intrinsics hold whatever -prec-div and -prec-sqrt say. */
-#define GM_KERNEL extern "C" __global__
 #define GM_GLOBAL
-#define GM_LOCAL       __shared__
-#define GM_CONST       static __constant__ const
-#define GM_FN          static __device__ __forceinline__
-#define GM_CALLED      static __device__ __noinline__
-/* A grid has at most 65535 rows, so what has more is launched in parts: the host passes the first
-   row of each. */
-#define GM_ITEM_PARAMS , const gm_u64 gm_row_first
-#define GM_ID(d)                                                                                   \
-    ((d) == 0 ? (gm_u64)blockIdx.x * blockDim.x + threadIdx.x : gm_row_first + blockIdx.y)
+#define GM_LOCAL  __shared__
+#define GM_CONST  static __constant__ const
+#define GM_FN     static __device__ __forceinline__
+#define GM_CALLED static __device__ __noinline__
+/* A grid that is too tall or takes too long is launched in parts: the host passes the first row and
+   column of blocks of each. */
+#define GM_ITEM_PARAMS                                                                             \
+    , [[maybe_unused]] const gm_u64 gm_row_first, [[maybe_unused]] const gm_u32 gm_column_first
+#define GM_ID(d) ((d) == 0 ? GM_GROUP(0) * blockDim.x + threadIdx.x : GM_GROUP(1))
 
-#define GM_GROUP_KERNEL(n) extern "C" __global__ __launch_bounds__(n)
-#define GM_GROUP_PARAMS    , const gm_u64 gm_row_first
-#define GM_GROUP(d)        ((d) == 0 ? (gm_u64)blockIdx.x : gm_row_first + blockIdx.y)
-#define GM_LOCAL_ID        ((gm_u32)threadIdx.x)
+/* A file of CUDA's own kernels includes portable ones only for their functions. */
+#ifdef GM_FUNCTIONS_ONLY
+#define GM_KERNEL          [[maybe_unused]] static __device__
+#define GM_GROUP_KERNEL(n) GM_KERNEL
+#else
+#define GM_KERNEL          extern "C" __global__
+#define GM_GROUP_KERNEL(n) GM_KERNEL __launch_bounds__(n)
+#endif
+#define GM_GROUP_PARAMS GM_ITEM_PARAMS
+#define GM_GROUP(d)     ((d) == 0 ? gm_column_first + blockIdx.x : gm_row_first + blockIdx.y)
+#define GM_LOCAL_ID     ((gm_u32)threadIdx.x)
 #define GM_LOCAL_MEM
 #define GM_LOCAL_BYTES 49152
 #define GM_BARRIER()   __syncthreads()

@@ -48,7 +48,7 @@ def profile_choose(args: Namespace) -> str:
 
 def job_write(args: Namespace, steps: int) -> str:
     """Writes a job on full rows of random tokens."""
-    job: Json = {"version": 3, "name": "timed", "profile": profile_choose(args)}
+    job: Json = {"version": 4, "name": "timed", "profile": profile_choose(args)}
     job["train"] = {"steps": steps, "batch": args.batch, "seq": args.seq, "shards": 1}
     if args.name == "gpt2":
         small = {"n_embd": 64, "n_layer": 1, "n_head": 2, "vocab_size": 320} if args.small else {}

@@ -1,2 +1,2 @@
-gm_program(NAME bench_tune SOURCES main.c candidates.c contest.c row.c tune.c work.c
+gm_program(NAME bench_tune SOURCES main.c candidates.c contest.c kernels.c row.c step_8b.c tune.c work.c
   DEPENDS gm_registry gm_backend)

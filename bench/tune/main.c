@@ -3,12 +3,16 @@
 
      bench_tune DEVICE [--write FILE] [--level NAME] [--threads N] [--rounds N] [--quick]
    [--cpu-time]
+     bench_tune DEVICE --kernels all|NAME [--rounds N] [--quick]
 
    DEVICE is what `gradmill devices` calls it. FILE is src/backends/opencl/tuning.def or
    src/backends/cuda/tuning.def: the row goes there if it makes the device faster than what the
    table says already, and is printed in any case. --level gpu makes a processor behind OpenCL run
    the kernels for GPUs, to try them where there is none. --cpu-time counts the processor's time
-   instead of the wall's, for one thread where other programs want the same processors. */
+   instead of the wall's, for one thread where other programs want the same processors.
+
+   --kernels times the rows of kernels/tensor.def instead, or those with NAME in theirs. It skips
+   the start-up test, so that it also shows a kernel that would fail there. */
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -18,7 +22,9 @@
 #include "foundations/base/file.h"
 #include "foundations/base/os/clock.h"
 #include "foundations/base/text.h"
+#include "kernels.h"
 #include "row.h"
+#include "step_8b.h"
 #include "tune.h"
 
 /* What noise alone may show. */
@@ -26,7 +32,7 @@ static const double GAIN_MIN = 1.02;
 enum { TABLE_BYTES_MAX = 1 << 20 };
 
 struct options {
-    const char *device, *level, *write;
+    const char *device, *level, *write, *kernels;
     uint64_t threads, rounds;
     bool quick, cpu_time;
 };
@@ -50,6 +56,8 @@ static bool options_read(int argc, char **argv, struct options *o)
             continue;
         if (strcmp(argv[i], "--level") == 0)
             o->level = value;
+        else if (strcmp(argv[i], "--kernels") == 0)
+            o->kernels = value;
         else if (strcmp(argv[i], "--write") == 0)
             o->write = value;
         else if (strcmp(argv[i], "--threads") == 0)
@@ -120,6 +128,20 @@ static enum gm_status row_write(const struct row *row, const char *path, struct 
     return status;
 }
 
+static enum gm_status kernels_run(const struct options *o, const struct tuner *t,
+                                  struct gm_error *err)
+{
+    struct gm_device *device;
+    step_8b_divisor = o->quick ? 32 : 1;
+    printf("%s, %s, %u compute units; the least of %u rounds\n", t->info.name, t->info.driver,
+           t->info.thread_count, t->contest.rounds);
+    GM_TRY(gm_device_open_untested(&t->info, &t->options, &device, err));
+    const enum gm_status status = kernels_time(
+        device, strcmp(o->kernels, "all") == 0 ? NULL : o->kernels, t->contest.rounds, err);
+    device->ops->close(device);
+    return status;
+}
+
 static enum gm_status run(const struct options *o, struct tuner *t, struct gm_error *err)
 {
     struct gm_tuning found;
@@ -128,6 +150,8 @@ static enum gm_status run(const struct options *o, struct tuner *t, struct gm_er
     time_t now = (time_t)gm_clock_unix_s();
     struct tm day;
     GM_TRY(tuner_init(o, t, err));
+    if (o->kernels != NULL)
+        return kernels_run(o, t, err);
     printf("%s, %s, %u compute units; %u rounds in turn, %s time, medians\n", t->info.name,
            t->info.driver, t->info.thread_count, t->contest.rounds,
            o->cpu_time ? "processor" : "wall");

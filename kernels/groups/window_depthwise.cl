@@ -31,7 +31,7 @@ GM_FN void gm_wd_rows_compute(GM_LOCAL_MEM const struct gm_wp *p,
         gm_wp_add(p, row + i * GM_WD_STEP, col, chain[i], first, last);
 }
 
-GM_GROUP_KERNEL(256) void gm_k_window_depthwise(GM_WP_PARAMS)
+GM_GROUP_KERNEL(256) void gm_k_window_depthwise(GM_WP_PARAMS GM_GROUP_PARAMS)
 {
     GM_LOCAL struct gm_wp_index terms[GM_DOT_SEGMENT];
     GM_LOCAL struct gm_wp p;

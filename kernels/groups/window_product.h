@@ -23,7 +23,7 @@
 
 #define GM_WP_PARAMS                                                                               \
     GM_GLOBAL const float *left, GM_GLOBAL const float *right, GM_GLOBAL const float *bias,        \
-        GM_GLOBAL float *y, GM_WINDOW_PARAMS, gm_u32 samples, gm_u32 pass GM_GROUP_PARAMS
+        GM_GLOBAL float *y, GM_WINDOW_PARAMS, gm_u32 samples, gm_u32 pass
 
 /* What a row or a term adds to a place in the left operand, and to one in the result or in the
    right operand. Rows and columns of the image wrap around below 0. */

@@ -52,7 +52,7 @@ GM_FN void gm_wp_tile_fetch(GM_LOCAL_MEM const struct gm_wp *p,
     }
 }
 
-GM_GROUP_KERNEL(256) void gm_k_window_tiles(GM_WP_PARAMS)
+GM_GROUP_KERNEL(256) void gm_k_window_tiles(GM_WP_PARAMS GM_GROUP_PARAMS)
 {
     GM_LOCAL GM_ALIGNED16 float tiles[GM_TILE_LOCAL_SIZE];
     GM_LOCAL struct gm_wp_index terms[GM_TILE_K];

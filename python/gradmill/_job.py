@@ -51,7 +51,7 @@ _REPLACES = {
 # In these fields null is a meaningful value, so None is not dropped.
 _WITH_NULLS = ("data.columns", "data.chat_template_kwargs", "model.config", "objective.tools")
 _JOB_FILE_MAX_BYTES = 1 << 20
-LATEST_VERSION = 3
+LATEST_VERSION = 4
 
 
 def _field_get(job: Record, field: str) -> Any:

@@ -326,7 +326,7 @@ class Model(Closing):
     """A model or adapter that is loaded for generation. Calls from several threads take turns.
 
     `adapter="merged"` adds an adapter's weights to its base model. `adapter="unmerged"` keeps them
-    separate, which is the default if the adapter was trained by a job of version 3.
+    separate, which is the default if the adapter was trained by a job of version 3 or later.
     """
 
     def __init__(

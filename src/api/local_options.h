@@ -29,7 +29,7 @@
 #define GM_ADAPTER_OPTION                                                                          \
     {"--adapter", "MODE",                                                                          \
      "merged into its base, or unmerged, which needs less memory; auto: unmerged for a result of " \
-     "a job of version 3, and with --prompts",                                                     \
+     "a job since version 3, and with --prompts",                                                  \
      "auto"}
 #define GM_CONVERSATION_OPTIONS                                                                    \
     {"--system", "TEXT", "the system prompt of conversations that have none", NULL},               \

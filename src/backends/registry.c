@@ -128,7 +128,8 @@ static enum gm_status test_roomy(const struct gm_device_info *info,
     memcpy(device->profiles, roomy->profiles, sizeof device->profiles);
     memcpy(device->reason, roomy->reason, sizeof device->reason);
     device->native = roomy->native;
-    device->warpgroups = roomy->warpgroups;
+    if (device->tuning != NULL)
+        device->tuning->failed = roomy->tuning->failed;
     device->int8 = roomy->int8;
     roomy->ops->close(roomy);
     return status;

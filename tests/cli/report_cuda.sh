@@ -80,8 +80,7 @@ done <<END
 75 tensor_int8_128 fusions
 75 tensor_thin fusions
 75 tensor_norm_codes fusions
-89 half_layernorm gpt2
-89 half_gelu gpt2
+89 tensor_matmul_128x64 fusions
 89 tensor_matmul_128 fusions
 89 tensor_attention_grad_q_128 fusions
 89 tensor_map_hashes fusions

@@ -15,8 +15,8 @@ submitted() { ask submit job.json --json "$@" | text_field job | grep .; }
 has_old_weights() { cmp -s "$1/adapter_model.safetensors" finished/adapter_model.safetensors; }
 
 new=$(submitted --out new --id new) || fail "no new job"
-grep -q '"version": 3' new/submitted-job.json || fail "the submission does not state its version"
-grep -q '"version": 3' cache/gradmill/submitted/*/submitted-inputs.json || fail "the cache does not state it"
+grep -q '"version": 4' new/submitted-job.json || fail "the submission does not state its version"
+grep -q '"version": 4' cache/gradmill/submitted/*/submitted-inputs.json || fail "the cache does not state it"
 ! has_old_weights new || fail "the new job has version 1"
 rm new/adapter_model.safetensors
 [ "$(submitted --out new)" = "$new" ] || fail "the folder does not reach its new job"
@@ -31,8 +31,15 @@ has_old_weights old || fail "the old job has other weights"
 ! submitted --id old --set train.seed=2 || fail "an id stands for two jobs"
 ! submitted --id old --set version=3 || fail "a named version was replaced"
 
+# Under fast/1, the earlier default gave another recipe than today's.
+fast="--set profile=fast/1 --set model.quantize=q8"
+# shellcheck disable=SC2086 # several options
+third=$(submitted --id third --wait $fast --set version=3) || fail "no job of version 3"
+# shellcheck disable=SC2086
+[ "$(submitted --id third $fast)" = "$third" ] || fail "--id does not reach its job of version 3"
+
 rm -r cache
 ask fetch "$old" --out fetched --job job.json >/dev/null || fail "--job does not match the old job"
 "$gradmill" verify fetched --base base --data data.jsonl --replay all >/dev/null || fail "the old job does not replay"
-[ "$(ask status --json | grep -c '"job":')" = 2 ] || fail "a job was booked twice"
+[ "$(ask status --json | grep -c '"job":')" = 3 ] || fail "a job was booked twice"
 say "ok: each job has kept its version"

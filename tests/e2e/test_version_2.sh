@@ -38,7 +38,7 @@ same_params "packed steps beside a liar"
 ask init "$dir/base" "$dir/pairs.jsonl" --for-broker --out "$dir/dpo.json" --set version=2 --set train.steps=6 --set train.shards=2 \
     --set train.optimizer.lr=0.01 >"$dir/init.txt" || fail "init wrote no job"
 ask init "$dir/base" "$dir/pairs.jsonl" --for-broker --out "$dir/newest.json" >/dev/null || fail "init wrote no job"
-grep -q '"version": 3' "$dir/newest.json" || fail "init took the broker or its workers for older ones"
+grep -q '"version": 4' "$dir/newest.json" || fail "init took the broker or its workers for older ones"
 grep -q '^cost' "$dir/init.txt" || fail "init printed no quote"
 grep -q '^objective  *dpo' "$dir/init.txt" || fail "init did not see the pairs"
 ask submit "$dir/dpo.json" --dry-run --set version=1 2>&1 | grep -q 'times as much' || fail "the quote does not warn"

@@ -5,7 +5,7 @@
 BEGIN {
     n = split("fma sqrt any select isequal isnotequal isless isgreater isnan mul_hi clz atomic_min " \
               "barrier get_global_id get_local_id get_group_id get_num_groups get_local_size " \
-              "get_global_size min max", word, " ")
+              "get_global_size get_global_offset min max", word, " ")
     for (i = 1; i <= n; i++)
         exact[word[i]] = 1
 }

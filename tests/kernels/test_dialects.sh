@@ -106,8 +106,7 @@ cuda_meaning() { # NAME TEXT [OPTION...]
 }
 
 cuda_all() {
-    { marked; include kernels/num/*.h kernels/*.cl kernels/groups/*.cl src/backends/cuda/kernels/*.cl \
-        src/backends/cuda/kernels/*.cu; } >"$work/all.cu"
+    { marked; include kernels/num/*.h kernels/*.cl kernels/groups/*.cl src/backends/cuda/kernels/*.cu; } >"$work/all.cu"
     # The texts tell apart what is older than 80, and 90a: with the newest that is enough for each check.
     known=$(nvcc --list-gpu-arch | sed 's/compute_//' | sort -n | sed -n '/^75$/,$p')
     [ "${GM_CONFORMANCE:-}" = full ] || known="75 $(echo "$known" | tail -n 1)"
@@ -118,7 +117,7 @@ cuda_all() {
             -arch="compute_$architecture"
     done
     # The one file that other recent GPUs read differently from Hopper.
-    { marked; include src/backends/cuda/kernels/bf16.cl src/backends/cuda/kernels/tensor_warpgroups.cu; } >"$work/warpgroups.cu"
+    { marked; include kernels/check.cl src/backends/cuda/kernels/tensor_matmul_warpgroups.cu; } >"$work/warpgroups.cu"
     cuda_meaning "without wgmma" "$work/warpgroups.cu" -fmad=false -arch=compute_80
 }
 
@@ -173,6 +172,8 @@ amd_library() {
     cat <<'END'
 #define get_local_id(d) __builtin_amdgcn_workitem_id_x()
 #define get_group_id(d) ((d) == 0 ? __builtin_amdgcn_workgroup_id_x() : __builtin_amdgcn_workgroup_id_y())
+#define get_global_offset(d) ((ulong)__builtin_amdgcn_workgroup_id_z())
+#define get_local_size(d) 256
 #define get_global_id(d) ((d) == 0 ? get_group_id(0) * 256 + get_local_id(0) : get_group_id(d))
 #define fma(a, b, c) __builtin_fmaf((a), (b), (c))
 #define sqrt(x) __builtin_choose_expr(sizeof(x) == 8, __builtin_sqrt(x), __builtin_sqrtf(x))

@@ -42,7 +42,7 @@ sources() { # BUILD
     of '[.][ch]$' | changed_only .clang-tidy -I '^#include "' | while read -r file; do
         case $file in
             kernels/groups/* | src/foundations/base/os/windows/*) ;;
-            *.h) grep -q '^#include "backends/cuda/kernels/\(mma\|bf16\)[.]h"' "$file" || echo "$file" ;;
+            *.h) grep -q '__device__\|^#include "backends/cuda/kernels/\(mma\|bf16\|attention_tile\)[.]h"' "$file" || echo "$file" ;;
             *) ! grep -qF "\"$PWD/$file\"" "$1/compile_commands.json" || echo "$file" ;;
         esac
     done

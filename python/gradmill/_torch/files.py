@@ -79,7 +79,7 @@ def write_model(folder: Path, graph: Record, tensors: Mapping[str, torch.Tensor]
 
 def write_job(folder: Path, name: str, data: Record, train: Record, **more: object) -> Path:
     job = {
-        "version": 3,
+        "version": 4,
         "name": name,
         "model": {"config": "graph.json", "weights": "model.safetensors"},
         "data": {"kind": "arrays", "x": "x.npy", "y": "y.npy", **data},

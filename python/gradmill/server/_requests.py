@@ -81,7 +81,7 @@ class Verify(Strict):
 class Extra(Strict):
     """Fields of the job file that neither OpenAI nor Nebius has a name for."""
 
-    version: Literal[1, 2, 3] | None = None
+    version: Literal[1, 2, 3, 4] | None = None
     allow: list[Text] | None = None
     quantize: Literal["nf4", "q8"] | None = None
     precision: Literal["f32", "bf16", "int8"] | None = None

@@ -6,7 +6,7 @@ foreach(level ${GM_CPU_LEVELS})
 endforeach()
 
 gm_library(NAME gm_backend FOLDER backends/common
-  SOURCES exec.c exec_plan.c fusion.c select.c share.c steps.c tap.c transfers.c tuning.c workspace.c
+  SOURCES exec.c exec_plan.c fusion.c kernel.c select.c share.c steps.c tap.c transfers.c tuning.c workspace.c
     lower/lower.c lower/lower_attention.c lower/lower_bands.c lower/lower_decode.c lower/lower_delta.c
     lower/lower_axes.c lower/lower_channels_last.c
     lower/lower_elementwise.c lower/lower_experts.c lower/lower_gpu.c lower/lower_gpu_attention.c
@@ -15,7 +15,8 @@ gm_library(NAME gm_backend FOLDER backends/common
     lower/lower_loss.c lower/lower_move.c lower/lower_norm.c lower/lower_optimizer.c lower/lower_reduce.c
     lower/lower_slices.c lower/lower_tuned.c lower/lower_vector.c lower/lower_vector_attention.c
     lower/lower_vector_columns.c lower/lower_vector_map.c
-    selftest/selftest.c selftest/selftest_answers.c selftest/selftest_fast.c selftest/selftest_int8.c
+    selftest/selftest.c selftest/selftest_admit.c selftest/selftest_answers.c
+    selftest/selftest_fast.c selftest/selftest_int8.c
     selftest/selftest_roots.c selftest/selftest_tensor.c selftest/selftest_trial.c selftest/tc_vectors.c
     ${GM_CPU_KERNEL_OBJECTS}
   DEPENDS gm_tensors gm_kernels gm_trust)

@@ -94,18 +94,17 @@ struct gm_device {
      */
     bool profiles[GM_PROFILE_COUNT];
     char reason[GM_DEVICE_REASON_SIZE]; /* "" when it is offered for all, as fast as it could */
-    bool fast_apart; /* it has kernels for fast/1 alone, which are tested as well */
+    bool fast_apart; /* it runs fast/1 in another way than exact-f32/1, which is tested too */
     /* The tensor profile whose products its tensor cores add up, which is tested, too.
        GM_PROFILE_EXACT: none. What it does not name here it computes in whole numbers. */
     enum gm_profile native;
-    enum gm_warpgroups warpgroups; /* tested apart: it is native without them, too */
-    enum gm_int8_way int8;         /* the fastest that passed its test */
+    enum gm_int8_way int8; /* the fastest that passed its test */
     /* What its hardware should have, whatever the tests say. */
     enum gm_profile cores;
-    bool has_warpgroups;
     enum gm_int8_way int8_most;
-    struct gm_tuning
-        *tuning; /* The start-up test steers a GPU through its tiles. A CPU has none. */
+    /* The start-up test steers a GPU through its kernels, and notes those that fail. A CPU has
+       none. */
+    struct gm_tuning *tuning;
     uint64_t buffer_bytes_max; /* The driver refuses a larger allocation. 0: it has no limit. */
     const char *compiler;      /* of its kernels, where that is not the driver; else NULL */
     /* A device that records runs as graphs takes this much memory for each launch in one. Graphs
@@ -119,6 +118,15 @@ struct gm_device {
     /* The names of the kernels that it may launch, and then NULL. A CPU has no such function. */
     const char *(*kernel_at)(const struct gm_device *device, uint32_t index);
 };
+
+/* Returns a GPU's tuning, with the tensor cores and the way of int8 that it uses now. */
+static inline struct gm_tuning gm_device_tuning(const struct gm_device *device)
+{
+    struct gm_tuning tuning = *device->tuning;
+    tuning.tensor = gm_profile_tc(device->native);
+    tuning.int8 = device->int8;
+    return tuning;
+}
 
 static inline bool gm_device_is_stopped(const struct gm_device *device)
 {

@@ -7,30 +7,28 @@
 
 #include "backends/common/tuning.h"
 
-/* Every kernel of kernels/kernels.def, which run everywhere, then every group kernel of
-   kernels/groups.def, which run on devices of OpenCL and CUDA, of kernels/vector.def, which run on
-   CPUs behind OpenCL, and of kernels/tensor.def, which run on tensor cores by CUDA. */
-enum gm_kernel {
-#define GM_KERNEL_ROW(name, ...) GM_KERNEL_##name,
-#include "kernels/kernels.def"
-#undef GM_KERNEL_ROW
-    GM_KERNEL_COUNT,
-    GM_KERNEL_BEFORE_GROUPS = GM_KERNEL_COUNT - 1,
-#define GM_GROUP_ROW(name, items) GM_KERNEL_##name,
-#include "kernels/groups.def"
-#include "kernels/tensor.def"
-#include "kernels/vector.def"
-#undef GM_GROUP_ROW
-    GM_KERNEL_ALL_COUNT
-};
-
 enum { GM_LAUNCH_ARGS_MAX = 22 };
 
 /* "gm_k_add": the name of the entry point. */
 const char *gm_kernel_name(enum gm_kernel kernel);
+/* Only the kernels of tensor.def fill in more than `threads`. */
+const struct gm_kernel_row *gm_kernel_row(enum gm_kernel kernel);
 /* Work-items per group of a group kernel; 0: a plain kernel, in groups of any size. */
 unsigned gm_kernel_group_items(enum gm_kernel kernel);
-/* Whether a device with this kind, these tensor cores and this way of int8/1 ever launches it. */
+/* Whether a device with this tuning may launch it. */
 bool gm_kernel_is_for(enum gm_kernel kernel, const struct gm_tuning *tuning);
+/* Whether another kernel takes the same shapes on this device. Tests must then prefer it, or it
+   might never run. */
+bool gm_kernel_has_rival(enum gm_kernel kernel, const struct gm_tuning *tuning);
+
+static inline bool gm_kernel_is_tensor(enum gm_kernel kernel)
+{
+    return kernel >= GM_KERNEL_TENSOR_FIRST && kernel < GM_KERNEL_TENSOR_END;
+}
+
+static inline bool gm_kernel_can(enum gm_kernel kernel, unsigned what)
+{
+    return (gm_kernel_row(kernel)->can & what) == what;
+}
 
 #endif

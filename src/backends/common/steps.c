@@ -15,6 +15,7 @@ enum { TIGHT_SCRATCH_BYTES = 64 << 20 };
 struct adding {
     struct gm_steps *steps;
     uint32_t node;
+    uint32_t parts;
     bool aside, root;       /* as in struct gm_step */
     uint64_t scratch_first; /* where its scratch memory begins */
     bool checked; /* its input `check.input` is read from `checked_at` in the scratch memory */
@@ -52,7 +53,7 @@ static enum gm_status step_open(struct gm_steps *s, struct gm_step step)
     return GM_OK;
 }
 
-static enum gm_status arg_add(struct gm_steps *s, struct gm_step_arg arg)
+static enum gm_status arg_add(struct gm_steps *s, struct gm_launch_arg arg)
 {
     GM_TRY(grow((void **)&s->args, &s->arg_capacity, s->arg_total + 1, sizeof *s->args));
     s->args[s->arg_total++] = arg;
@@ -60,37 +61,30 @@ static enum gm_status arg_add(struct gm_steps *s, struct gm_step_arg arg)
     return GM_OK;
 }
 
-static enum gm_status arg_number(struct gm_steps *s, enum gm_step_arg_kind kind, uint64_t number)
+static enum gm_status arg_number(struct gm_steps *s, enum gm_launch_arg_kind kind, uint64_t number)
 {
-    return arg_add(s, (struct gm_step_arg){.kind = kind, .number = number});
+    return arg_add(s, (struct gm_launch_arg){.kind = kind, .number = number});
 }
 
 /* ---- one operation ---- */
 
-static struct gm_step_arg translated(const struct adding *a, const struct gm_launch_arg *arg)
+static struct gm_launch_arg translated(const struct adding *a, const struct gm_launch_arg *arg)
 {
     const struct gm_node *node = node_of(a);
     switch (arg->kind) {
     case GM_ARG_INPUT:
         if (a->checked && arg->number == a->check.input)
-            return (struct gm_step_arg){.kind = GM_STEP_SCRATCH, .number = a->checked_at};
-        return (struct gm_step_arg){.kind = GM_STEP_VALUE, .number = node->inputs[arg->number]};
+            return (struct gm_launch_arg){.kind = GM_ARG_SCRATCH, .number = a->checked_at};
+        return (struct gm_launch_arg){.kind = GM_ARG_VALUE, .number = node->inputs[arg->number]};
     case GM_ARG_OUTPUT:
-        return (struct gm_step_arg){.kind = GM_STEP_VALUE,
-                                    .number = node->output_first + arg->number};
+        return (struct gm_launch_arg){.kind = GM_ARG_VALUE,
+                                      .number = node->output_first + arg->number};
     case GM_ARG_SCRATCH:
-        return (struct gm_step_arg){.kind = GM_STEP_SCRATCH,
-                                    .number = a->scratch_first + arg->number};
-    case GM_ARG_ROOTS:
-        return (struct gm_step_arg){.kind = GM_STEP_ROOTS};
-    case GM_ARG_U32:
-        return (struct gm_step_arg){.kind = GM_STEP_U32, .number = arg->number};
-    case GM_ARG_F32:
-        return (struct gm_step_arg){.kind = GM_STEP_F32, .f32 = arg->f32};
-    case GM_ARG_U64:
-        break;
+        return (struct gm_launch_arg){.kind = GM_ARG_SCRATCH,
+                                      .number = a->scratch_first + arg->number};
+    default:
+        return *arg;
     }
-    return (struct gm_step_arg){.kind = GM_STEP_U64, .number = arg->number};
 }
 
 static enum gm_status launch_add(struct adding *a, const struct gm_launch *launch)
@@ -98,6 +92,7 @@ static enum gm_status launch_add(struct adding *a, const struct gm_launch *launc
     struct gm_step step = {.kernel = launch->kernel,
                            .count = launch->count,
                            .rows = launch->rows,
+                           .parts = a->parts,
                            .node = a->node,
                            .aside = a->aside,
                            .root = a->root};
@@ -119,23 +114,34 @@ static enum gm_status check_add(struct adding *a)
     uint32_t slot = s->check_count++;
     s->checks[slot] = (struct gm_step_check){a->node, a->check.limit};
     GM_TRY(step_open(s, step));
-    GM_TRY(arg_number(s, GM_STEP_VALUE, value));
-    GM_TRY(arg_number(s, GM_STEP_SCRATCH, a->checked_at));
-    GM_TRY(arg_number(s, GM_STEP_FAULTS, 0));
-    GM_TRY(arg_number(s, GM_STEP_U64, slot));
-    GM_TRY(arg_number(s, GM_STEP_U64, a->check.limit));
-    return arg_number(s, GM_STEP_U32, a->check.exception);
+    GM_TRY(arg_number(s, GM_ARG_VALUE, value));
+    GM_TRY(arg_number(s, GM_ARG_SCRATCH, a->checked_at));
+    GM_TRY(arg_number(s, GM_ARG_FAULTS, 0));
+    GM_TRY(arg_number(s, GM_ARG_U64, slot));
+    GM_TRY(arg_number(s, GM_ARG_U64, a->check.limit));
+    return arg_number(s, GM_ARG_U32, a->check.exception);
 }
 
-/* A product by the library stands in the place of the first launch; what follows adds the bias. */
-static enum gm_status lowered_add(struct adding *a, const struct gm_lowered *lowered, bool library)
+/* Watchdogs wait for two seconds or more. At these rates of one compute unit a launch takes a tenth
+   of one, and only a kernel that emulates tensor cores is nearly as slow. Tensor cores and the
+   vendors' libraries need no parts. */
+static uint32_t parts_of(const struct adding *a, const struct gm_lowered *lowered,
+                         const struct gm_tuning *tuning)
 {
-    uint32_t first = 0;
-    if (library && lowered->launch_count > 0) {
-        GM_TRY(step_open(a->steps, (struct gm_step){.library = true, .node = a->node}));
-        first = 1;
+    const double unit_flops = node_of(a)->tc != 0 ? 1e8 : 5e9;
+    for (uint32_t i = 0; i < lowered->launch_count; i++) {
+        const enum gm_kernel kernel = lowered->launches[i].kernel;
+        if (gm_kernel_is_tensor(kernel) || kernel == GM_KERNEL_library_matmul)
+            return 0;
     }
-    for (uint32_t i = first; i < lowered->launch_count; i++)
+    const double parts = (double)gm_node_flops(a->steps->program, node_of(a)) /
+                         (unit_flops * (double)gm_u64_max(tuning->compute_units, 1));
+    return (uint32_t)gm_u64_min((uint64_t)parts + 1, UINT32_MAX);
+}
+
+static enum gm_status lowered_add(struct adding *a, const struct gm_lowered *lowered)
+{
+    for (uint32_t i = 0; !a->steps->measures && i < lowered->launch_count; i++)
         GM_TRY(launch_add(a, &lowered->launches[i]));
     return GM_OK;
 }
@@ -146,17 +152,24 @@ static void scratch_reserve(struct gm_steps *s, uint64_t bytes)
     s->scratch_bytes = bytes > s->scratch_bytes ? bytes : s->scratch_bytes;
 }
 
-static enum gm_status slices_add(struct adding *a, const struct gm_tuning *tuning, uint64_t width)
+/* All slices but the last have one shape, so those between need not be measured. */
+static enum gm_status slices_add(struct adding *a, const struct gm_tuning *tuning,
+                                 const struct gm_node *node, uint64_t width)
 {
     const struct gm_tensor_desc *values = a->steps->program->values;
-    const uint64_t columns = gm_tensor_cols(&values[node_of(a)->output_first]);
-    for (uint64_t first = 0; first < columns; first += width) {
+    const uint64_t columns = gm_tensor_cols(&values[node->output_first]);
+    const uint64_t count = gm_u64_divide_up(columns, width);
+    for (uint64_t slice = 0; slice < count;
+         slice += a->steps->measures && count > 1 ? count - 1 : 1) {
         struct gm_lowered stages[GM_SLICE_STAGES];
-        gm_lower_slice(tuning, node_of(a), values, first, width, stages);
+        gm_lower_slice(tuning, node, values, slice * width, width, stages);
         for (int i = 0; i < GM_SLICE_STAGES; i++) {
+            const bool multiplies = i == 1;
+            a->parts =
+                multiplies ? (uint32_t)gm_u64_divide_up(parts_of(a, &stages[i], tuning), count) : 0;
             scratch_reserve(a->steps,
                             a->scratch_first + gm_plan_aligned_bytes(stages[i].scratch_bytes));
-            GM_TRY(lowered_add(a, &stages[i], false));
+            GM_TRY(lowered_add(a, &stages[i]));
         }
     }
     return GM_OK;
@@ -203,34 +216,32 @@ static enum gm_status roots_add(struct adding *a, const struct gm_tuning *tuning
         struct gm_lowered lowered;
         lower_root(s, tuning, s->root_next, &lowered);
         a->root = true;
+        a->parts = 0;
         a->aside = stays(plan, plan->records[s->root_next].value);
         a->scratch_first = a->aside ? 0 : first;
         scratch_reserve(s, a->scratch_first + gm_plan_aligned_bytes(lowered.scratch_bytes));
-        GM_TRY(lowered_add(a, &lowered, false));
+        GM_TRY(lowered_add(a, &lowered));
     }
     return GM_OK;
 }
 
 /* ---- the list ---- */
 
-static enum gm_status node_add(struct gm_steps *s, uint32_t index, const struct gm_tuning *tuning,
-                               bool library, uint64_t scratch_first)
+static enum gm_status node_add(struct gm_steps *s, uint32_t index, struct gm_tuning *tuning,
+                               uint64_t scratch_first)
 {
     struct adding a = {.steps = s, .node = index, .scratch_first = scratch_first};
-    const struct gm_node *node = node_of(&a);
+    struct gm_node own = *node_of(&a), *node = &own;
     const struct gm_tensor_desc *values = s->program->values;
+    gm_lower_fast_apply(tuning, node, values);
     const uint64_t width = gm_lower_slice_width(tuning, node, values);
     if (width != 0) {
-        GM_TRY(slices_add(&a, tuning, width));
+        GM_TRY(slices_add(&a, tuning, node, width));
         return roots_add(&a, tuning);
     }
     struct gm_lowered lowered;
-    library = library && node->op == GM_OP_MATMUL && node->tc == 0 && !node->int8 &&
-              values[node->inputs[1]].dtype == GM_DTYPE_F32;
-    if (library)
-        gm_lower(node, values, &lowered);
-    else
-        gm_lower_tuned(tuning, node, values, &lowered);
+    gm_lower_tuned(tuning, node, values, &lowered);
+    a.parts = parts_of(&a, &lowered, tuning);
     uint64_t scratch = scratch_first + gm_plan_aligned_bytes(lowered.scratch_bytes);
     a.checked = gm_lower_index_check(node, values, &a.check);
     if (a.checked) {
@@ -239,9 +250,9 @@ static enum gm_status node_add(struct gm_steps *s, uint32_t index, const struct 
             gm_plan_aligned_bytes(gm_tensor_size_bytes(&values[node->inputs[a.check.input]]));
     }
     scratch_reserve(s, scratch);
-    if (a.checked)
+    if (a.checked && !s->measures)
         GM_TRY(check_add(&a));
-    GM_TRY(lowered_add(&a, &lowered, library));
+    GM_TRY(lowered_add(&a, &lowered));
     return roots_add(&a, tuning);
 }
 
@@ -254,7 +265,20 @@ static uint32_t count_checks(const struct gm_program *program)
     return count;
 }
 
-static enum gm_status list_make(struct gm_steps *s, const struct gm_tuning *tuning, bool library)
+static enum gm_status nodes_add(struct gm_steps *s, struct gm_tuning tuning)
+{
+    if (tuning.scratch_bytes == 0 && s->program != s->plan->task)
+        tuning.scratch_bytes = TIGHT_SCRATCH_BYTES;
+    const uint64_t scratch_first = aside_bytes(s, &tuning);
+    for (uint32_t n = 0; n < s->program->node_count; n++) {
+        if (!gm_transfer_serves(s->plan, n))
+            GM_TRY(node_add(s, n, &tuning, scratch_first));
+    }
+    assert(s->root_next == s->plan->record_count);
+    return GM_OK;
+}
+
+static enum gm_status list_make(struct gm_steps *s, const struct gm_tuning *tuning)
 {
     uint32_t checks = count_checks(s->program);
     if (checks > 0) {
@@ -262,31 +286,31 @@ static enum gm_status list_make(struct gm_steps *s, const struct gm_tuning *tuni
         if (s->checks == NULL)
             return GM_NO_MEMORY;
     }
-    uint64_t scratch_first = aside_bytes(s, tuning);
-    if (!library)
-        GM_TRY(gm_transfers_find(s->plan, &s->transfers, &s->transfer_count));
-    for (uint32_t n = 0; n < s->program->node_count; n++) {
-        if (library || !gm_transfer_serves(s->plan, n))
-            GM_TRY(node_add(s, n, tuning, library, scratch_first));
-    }
-    assert(s->check_count == checks && s->root_next == s->plan->record_count);
+    GM_TRY(gm_transfers_find(s->plan, &s->transfers, &s->transfer_count));
+    GM_TRY(nodes_add(s, *tuning));
+    assert(s->check_count == checks);
     return GM_OK;
 }
 
 enum gm_status gm_steps_init(struct gm_steps *steps, const struct gm_plan *plan,
-                             const struct gm_tuning *tuning, bool library, struct gm_error *err)
+                             const struct gm_tuning *tuning, struct gm_error *err)
 {
     *steps =
         (struct gm_steps){.plan = plan,
                           .program = plan->program,
                           .roots_bytes = (uint64_t)plan->record_count * sizeof(struct gm_hash)};
-    struct gm_tuning fitting = *tuning;
-    if (fitting.scratch_bytes == 0 && plan->program != plan->task)
-        fitting.scratch_bytes = TIGHT_SCRATCH_BYTES;
-    enum gm_status status = list_make(steps, &fitting, library);
+    enum gm_status status = list_make(steps, tuning);
     if (status != GM_OK)
         return gm_error_set(err, status, "no memory for the launches of a program");
     return GM_OK;
+}
+
+uint64_t gm_steps_scratch_bytes(const struct gm_plan *plan, const struct gm_tuning *tuning)
+{
+    struct gm_steps steps = {.plan = plan, .program = plan->program, .measures = true};
+    [[maybe_unused]] const enum gm_status status = nodes_add(&steps, *tuning);
+    assert(status == GM_OK);
+    return steps.scratch_bytes;
 }
 
 void gm_steps_fini(struct gm_steps *steps)
@@ -298,18 +322,12 @@ void gm_steps_fini(struct gm_steps *steps)
     *steps = (struct gm_steps){0};
 }
 
-/* Watchdogs wait for two seconds or more. At these rates of one compute unit a launch takes a tenth
-   of one, and only a kernel that emulates tensor cores is nearly as slow. */
-uint64_t gm_step_rows_max(const struct gm_steps *steps, const struct gm_step *step,
-                          const struct gm_tuning *tuning)
+/* Rows are cut first, and columns only where single rows would still take too long. */
+struct gm_step_part gm_step_part_of(const struct gm_step *step, uint64_t columns, uint64_t rows)
 {
-    const struct gm_node *node = &steps->program->nodes[step->node];
-    const double unit_flops = node->tc != 0 ? 1e8 : 5e9;
-    const double parts = (double)gm_node_flops(steps->program, node) /
-                         (unit_flops * (tuning->compute_units + (tuning->compute_units == 0)));
-    if (step->root || parts <= 1 || (node->tc != 0 && node->tc == tuning->tensor))
-        return step->rows;
-    return (uint64_t)((double)step->rows / parts) + 1;
+    const uint64_t parts = gm_u64_max(step->parts, 1);
+    return (struct gm_step_part){gm_u64_divide_up(columns, gm_u64_divide_up(parts, rows)),
+                                 gm_u64_divide_up(rows, parts)};
 }
 
 enum gm_status gm_steps_faults(const struct gm_steps *steps, const uint32_t *words,

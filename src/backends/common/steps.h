@@ -10,27 +10,8 @@
 #include "foundations/tensors/profile.h"
 #include "foundations/trust/hash.h"
 
-enum gm_step_arg_kind {
-    GM_STEP_VALUE,   /* pointer: value `number` of the program */
-    GM_STEP_SCRATCH, /* pointer: `number` bytes into the scratch memory */
-    GM_STEP_FAULTS,  /* pointer: the fault words */
-    GM_STEP_ROOTS,   /* pointer: `number` bytes into the roots of the trace */
-    GM_STEP_U64,
-    GM_STEP_U32,
-    GM_STEP_F32,
-};
-
-struct gm_step_arg {
-    enum gm_step_arg_kind kind;
-    union {
-        uint64_t number;
-        float f32;
-    };
-};
-
 /* A plain kernel's first argument, its count, is not among the arguments. */
 struct gm_step {
-    bool library; /* the product of matmul `node`, without its bias, by a vendor's library */
     /* It takes a root of bytes that nothing in this run writes again, with scratch memory that only
        such steps use: in order among themselves, and after the step before it that is none, they
        may run beside those that follow. */
@@ -40,6 +21,9 @@ struct gm_step {
     enum gm_kernel kernel;
     uint64_t count; /* as in struct gm_launch */
     uint64_t rows;
+    /* It is launched in at least so many parts, so that none trips the watchdog of a GPU that
+       drives a display. 0 means one. */
+    uint32_t parts;
     uint32_t node; /* that it belongs to */
     uint32_t arg_first;
     uint32_t arg_count;
@@ -56,7 +40,7 @@ struct gm_steps {
     const struct gm_program *program; /* the plan's */
     uint32_t count;
     struct gm_step *steps; /* run in order; each sees what those before it wrote */
-    struct gm_step_arg *args;
+    struct gm_launch_arg *args;
     uint32_t transfer_count;
     struct gm_transfer_step *transfers; /* their operations have no steps */
     uint32_t check_count;
@@ -65,6 +49,7 @@ struct gm_steps {
     uint64_t roots_bytes;                                  /* of plan->records */
     uint32_t capacity, arg_capacity, arg_total, root_next; /* while the list is made */
     uint64_t reserved_bytes; /* likewise: for the steps that come next */
+    bool measures;           /* likewise: no step is kept, as only scratch_bytes is wanted */
 };
 
 /* Indices are looked at on the device before they are used: an operation reads a checked copy, so a
@@ -72,18 +57,24 @@ struct gm_steps {
    sets the fault words to 0xffffffff before the first run since it was last waited for, and not
    between two runs: the second would forget what the first found. Of a traced plan every
    operation is followed by the steps that take the roots of what it wrote and the trace holds:
-   later ones may write over it. With `library` matrix products are library steps, and there are no
-   transfers, since a backend may then place values anew. Free with gm_steps_fini, after failure
-   too. */
+   later ones may write over it. Free with gm_steps_fini, after failure too. */
 enum gm_status gm_steps_init(struct gm_steps *steps, const struct gm_plan *plan,
-                             const struct gm_tuning *tuning, bool library,
-                             struct gm_error *err) GM_MUST_USE;
+                             const struct gm_tuning *tuning, struct gm_error *err) GM_MUST_USE;
 void gm_steps_fini(struct gm_steps *steps);
+/* Finds only the scratch memory of those steps, which takes no memory and much less time. */
+uint64_t gm_steps_scratch_bytes(const struct gm_plan *plan, const struct gm_tuning *tuning);
 
-/* How many of the step's rows to launch at a time, so that no launch trips the watchdog of a GPU
-   that drives a display. */
-uint64_t gm_step_rows_max(const struct gm_steps *steps, const struct gm_step *step,
-                          const struct gm_tuning *tuning);
+/* The step's struct of arguments (kernels/arguments.def), if its kernel has a role. */
+static inline void *gm_step_fields(const struct gm_steps *steps, const struct gm_step *step)
+{
+    return &steps->args[step->arg_first];
+}
+
+/* The largest part of a grid of groups that is launched at once. */
+struct gm_step_part {
+    uint64_t columns, rows;
+};
+struct gm_step_part gm_step_part_of(const struct gm_step *step, uint64_t columns, uint64_t rows);
 
 /* GM_INVALID, naming operation and position, when a fault word (check_count of them) was set. */
 enum gm_status gm_steps_faults(const struct gm_steps *steps, const uint32_t *words,

@@ -5,6 +5,8 @@
 
 #include <stdint.h>
 
+#include "kernels/tensor.h"
+
 enum gm_tuning_kind {
     GM_TUNING_PLAIN,  /* no group kernels */
     GM_TUNING_GPU,    /* many items per group, tiles in local memory */
@@ -39,11 +41,8 @@ struct gm_tuning_gpu {
     uint32_t attention_dims[GM_TUNING_ATTENTION_COUNT];
 };
 
-/* Which products on tensor cores are made by groups of four warps, as NVIDIA's Hopper has them. */
-enum gm_warpgroups {
-    GM_WARPGROUPS_NEVER,
-    GM_WARPGROUPS_WHERE_FASTER,
-    GM_WARPGROUPS_ALWAYS, /* to test them on small ones */
+struct gm_kernel_set {
+    bool has[GM_KERNEL_ALL_COUNT];
 };
 
 /* How a GPU multiplies the codes of int8/1. A device that has one of these has those before it. */
@@ -59,8 +58,15 @@ struct gm_tuning {
     /* Which products its tensor cores add up to the bit: GM_TC_25 or GM_TC_24 (kernels/num/tc.h).
        0: none; both are then computed in whole numbers. Of GM_TUNING_GPU. */
     uint32_t tensor;
-    enum gm_warpgroups warpgroups;
     enum gm_int8_way int8;
+    uint32_t architecture;       /* It has the kernels whose row names this as `only`. */
+    struct gm_kernel_set failed; /* the kernels that did not pass the start-up test */
+    /* Tests and the tuner name a kernel that is taken wherever it fits, whatever it costs. */
+    enum gm_kernel preferred;
+    /* Under fast/1, products run as those of the tensor profile with this `tc`, unless it is 0,
+       and matmuls go to the vendor's library, if there is one. */
+    uint32_t rounds;
+    bool library;
     /* Scratch memory for what is made in rounds or slices, wanted; 0: what the rules think fit. */
     uint64_t scratch_bytes;
     struct gm_tuning_vector vector;

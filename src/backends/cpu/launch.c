@@ -92,6 +92,8 @@ static union gm_cpu_arg argument(const struct gm_cpu_call *call, const struct gm
     case GM_ARG_F32:
         return (union gm_cpu_arg){.f32 = arg->f32};
     case GM_ARG_ROOTS: /* of no operation */
+    case GM_ARG_VALUE:
+    case GM_ARG_FAULTS:
     case GM_ARG_U64:
         break;
     }

@@ -1,4 +1,4 @@
-# The kernels are compiled ahead where CMake finds nvcc, into one fatbin that the binary carries: machine
+# The kernels are compiled ahead where CMake finds nvcc, into fatbins that the binary carries: machine
 # code for GM_CUDA_ARCHITECTURES, and PTX of the newest for what comes later. The host code needs no
 # toolkit: driver, cuBLASLt and NVML are opened at run time.
 set(GM_CUDA AUTO CACHE STRING "compile the CUDA kernels: AUTO (where nvcc is found), ON or OFF")
@@ -21,8 +21,8 @@ if(GM_CUDA STREQUAL "ON" AND NOT GM_CUDA_CODE)
 endif()
 
 gm_library(NAME gm_cuda FOLDER backends/cuda
-  SOURCES aside.c attention.c buffer.c cuda.c device.c fast.c fault.c graph.c halves.c inventory.c launch.c library.c
-    memory.c offload.c operands.c parameters.c prepared.c products.c run.c timeline.c transfer.c values.c ways.c
+  SOURCES aside.c buffer.c cuda.c device.c fast.c fault.c graph.c inventory.c launch.c library.c memory.c
+    modules.c offload.c parameters.c prepared.c products.c run.c timeline.c transfer.c ways.c
     api/api.c
     fuse/batch.c fuse/fuse.c fuse/fuse_chain.c fuse/fuse_place.c fuse/fuse_roots.c
   DEPENDS gm_backend gm_kernels)
@@ -36,27 +36,17 @@ if(NOT GM_CUDA_CODE)
   return()
 endif()
 
-file(GLOB kernel_texts CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}
-  ${PROJECT_SOURCE_DIR}/kernels/*.cl ${PROJECT_SOURCE_DIR}/kernels/groups/*.cl)
-file(GLOB kernel_headers CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/kernels/*.h
-  ${PROJECT_SOURCE_DIR}/kernels/*.def ${PROJECT_SOURCE_DIR}/kernels/num/*.h
-  ${PROJECT_SOURCE_DIR}/kernels/groups/*.h)
-file(GLOB specials CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}
-  ${CMAKE_CURRENT_SOURCE_DIR}/kernels/*.cu ${CMAKE_CURRENT_SOURCE_DIR}/kernels/*.cl)
-file(GLOB special_headers CONFIGURE_DEPENDS kernels/*.h)
-list(APPEND kernel_headers ${special_headers})
-list(TRANSFORM specials PREPEND "backends/cuda/")
+set(shared ${PROJECT_SOURCE_DIR}/kernels)
+file(GLOB portable CONFIGURE_DEPENDS ${shared}/*.cl ${shared}/groups/*.cl)
+file(GLOB portable_headers CONFIGURE_DEPENDS ${shared}/dialect.h ${shared}/num/*.h ${shared}/groups/*.h)
+file(GLOB own CONFIGURE_DEPENDS kernels/*.cu)
+file(GLOB own_headers CONFIGURE_DEPENDS kernels/*.h ${shared}/tensor.h ${shared}/*.def)
 set(GM_CUDA_INCLUDES)
-set(text_files)
-foreach(text ${kernel_texts})
+foreach(text ${portable})
+  cmake_path(RELATIVE_PATH text BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
   string(APPEND GM_CUDA_INCLUDES "#include \"${text}\"\n")
-  list(APPEND text_files ${PROJECT_SOURCE_DIR}/${text})
 endforeach()
-foreach(text ${specials})
-  string(APPEND GM_CUDA_INCLUDES "#include \"${text}\"\n")
-  list(APPEND text_files ${PROJECT_SOURCE_DIR}/src/${text})
-endforeach()
-configure_file(kernels.cu.in ${CMAKE_CURRENT_BINARY_DIR}/kernels.cu @ONLY)
+configure_file(kernels.cu.in ${CMAKE_CURRENT_BINARY_DIR}/portable.cu @ONLY)
 
 # A third of the size. Drivers older than such a toolkit's kernels need could not unpack it.
 set(compress)
@@ -69,18 +59,33 @@ if(GM_WERROR)
   set(warnings -Werror all-warnings)
 endif()
 
+# Each file becomes a fatbin of its own, so that changing a kernel compiles no other.
 # -fmad=false: the numeric profile fuses only where fma is written.
+function(gm_fatbin source)
+  cmake_parse_arguments(A "" "" "OPTIONS;DEPENDS" ${ARGN})
+  cmake_path(GET source STEM name)
+  set(part ${CMAKE_CURRENT_BINARY_DIR}/${name}.fatbin)
+  add_custom_command(OUTPUT ${part}
+    COMMAND sh ${PROJECT_SOURCE_DIR}/cmake/compile-cached.sh "${GM_CHECK_CACHE}" ${part}
+      ${GM_NVCC} -fatbin ${GM_NVCC_FLAGS} -O3 -fmad=false ${warnings} ${compress} ${A_OPTIONS}
+      ${GM_CUDA_CODE} -I ${CMAKE_BINARY_DIR}/include/gm_kernels -I ${CMAKE_BINARY_DIR}/include/gm_cuda
+      ${source}
+    DEPENDS ${source} ${portable} ${portable_headers} ${A_DEPENDS}
+    COMMENT "Compiling the CUDA kernels of ${name}"
+    VERBATIM)
+  set(parts ${parts} ${part} PARENT_SCOPE)
+endfunction()
+
 set(fatbin ${GM_CUDA_FATBIN})
 if(NOT fatbin)
   gm_nvcc_flags_read()
+  set(parts)
+  gm_fatbin(${CMAKE_CURRENT_BINARY_DIR}/portable.cu OPTIONS --threads 2)
+  foreach(source ${own})
+    gm_fatbin(${source} OPTIONS -DGM_FUNCTIONS_ONLY DEPENDS ${own_headers})
+  endforeach()
   set(fatbin ${CMAKE_CURRENT_BINARY_DIR}/kernels.fatbin)
-  add_custom_command(OUTPUT ${fatbin}
-    COMMAND sh ${PROJECT_SOURCE_DIR}/cmake/compile-cached.sh "${GM_CHECK_CACHE}" ${fatbin}
-      ${GM_NVCC} -fatbin ${GM_NVCC_FLAGS} -O3 -fmad=false ${warnings} --threads 2 ${compress}
-      ${GM_CUDA_CODE} -I ${CMAKE_BINARY_DIR}/include/gm_kernels -I ${CMAKE_BINARY_DIR}/include/gm_cuda
-      ${CMAKE_CURRENT_BINARY_DIR}/kernels.cu
-    DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/kernels.cu ${text_files} ${kernel_headers}
-    COMMENT "Compiling the CUDA kernels"
+  add_custom_command(OUTPUT ${fatbin} COMMAND ${CMAKE_COMMAND} -E cat ${parts} > ${fatbin} DEPENDS ${parts}
     VERBATIM)
 endif()
 add_custom_target(gm_cuda_fatbin DEPENDS ${fatbin})

@@ -189,12 +189,9 @@ enum gm_status gm_cuda_buffer_copy(struct gm_buffer *target, uint64_t offset_byt
 static enum gm_status finite_launch_one(struct gm_cuda_device *device, uint64_t params[static 4],
                                         struct gm_error *err)
 {
-    struct gm_cuda_launch launch;
-    uint64_t row_first = 0;
-    void *pointers[] = {&params[0], &params[1], &params[2], &params[3], &row_first};
-    gm_cuda_launch_init(device, GM_KERNEL_check_finite, params[0], 1, &launch);
-    launch.params = pointers;
-    launch.row_first = &row_first;
+    const struct gm_step step = {
+        .kernel = GM_KERNEL_check_finite, .count = params[0], .rows = 1, .arg_count = 3};
+    const struct gm_cuda_launch launch = gm_cuda_launch_of(&device->tuning, &step, params);
     return gm_cuda_launch(device, device->compute.stream, &launch, err);
 }
 

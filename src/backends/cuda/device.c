@@ -10,8 +10,6 @@
 #include "backends/cuda/fast.h"
 #include "backends/cuda/image.h"
 #include "backends/cuda/inventory.h"
-#include "backends/cuda/kernels/tensor_attention.h"
-#include "backends/cuda/launch.h"
 #include "foundations/base/mem.h"
 
 enum { VERSION_CHARS = 80 };
@@ -78,105 +76,6 @@ static enum gm_status find_device(struct gm_cuda_device *device, const char *id,
     return gm_error_set(err, GM_UNAVAILABLE, "cuda: device %.63s is not there", id);
 }
 
-/* Those of vector.def are for CPUs behind OpenCL. */
-static const enum gm_kernel KERNELS[] = {
-#define GM_KERNEL_ROW(name, ...) GM_KERNEL_##name,
-#include "kernels/kernels.def"
-#undef GM_KERNEL_ROW
-#define GM_GROUP_ROW(name, items) GM_KERNEL_##name,
-#include "kernels/groups.def"
-#include "kernels/tensor.def"
-#undef GM_GROUP_ROW
-};
-
-enum { KERNEL_COUNT = sizeof KERNELS / sizeof *KERNELS };
-
-static bool may_launch(const struct gm_cuda_device *device, uint32_t at, const char *name)
-{
-    if (at >= KERNEL_COUNT) /* only the attention of fast/1 does without the library */
-        return device->base.fast_apart &&
-               (!gm_cuda_fast_absent(device) || strstr(name, "_fast_") != NULL);
-    if (KERNELS[at] == GM_KERNEL_tensor_matmul_warpgroups ||
-        KERNELS[at] == GM_KERNEL_tensor_weights_turned)
-        return device->base.has_warpgroups && gm_profile_is_tensor(device->base.cores);
-    return gm_kernel_is_for(KERNELS[at],
-                            &(struct gm_tuning){.kind = device->tuning.kind,
-                                                .tensor = gm_profile_tc(device->base.cores),
-                                                .int8 = device->base.int8_most});
-}
-
-static const char *kernel_at(const struct gm_device *base, uint32_t index)
-{
-    for (uint32_t at = 0; at < KERNEL_COUNT + GM_CUDA_SPECIAL_COUNT; at++) {
-        const char *name = at < KERNEL_COUNT ? gm_kernel_name(KERNELS[at])
-                                             : gm_cuda_special_name(at - KERNEL_COUNT);
-        if (may_launch(gm_cuda_device_of(base), at, name) && index-- == 0)
-            return name;
-    }
-    return NULL;
-}
-
-static enum gm_status find_kernel(struct gm_cuda_device *device, const char *name,
-                                  struct CUfunc_st **out, struct gm_error *err)
-{
-    unsigned code = device->driver.cuModuleGetFunction(out, device->module, name);
-    enum gm_status status = gm_cuda_check(device, code, "cuModuleGetFunction", err);
-    return status == GM_OK ? GM_OK : gm_error_at(err, status, "kernel %s", name);
-}
-
-/* The module is asked, not the capability: a Hopper may run code that was made for older GPUs. */
-static enum gm_status find_warpgroups(struct gm_cuda_device *device, struct gm_error *err)
-{
-    const enum gm_kernel kernel = GM_KERNEL_tensor_matmul_warpgroups;
-    const unsigned code = device->driver.cuModuleGetFunction(
-        &device->kernels[kernel], device->module, gm_kernel_name(kernel));
-    if (code == GM_CUDA_ERROR_NOT_FOUND)
-        return GM_OK;
-    GM_TRY(gm_cuda_check(device, code, "cuModuleGetFunction", err));
-    device->base.warpgroups = GM_WARPGROUPS_WHERE_FASTER;
-    device->base.has_warpgroups = true;
-    return GM_OK;
-}
-
-/* Older GPUs have less, and run no kernel that asks for it. */
-static enum gm_status local_memory_allow(struct gm_cuda_device *device, enum gm_kernel kernel,
-                                         struct gm_error *err)
-{
-    if (device->kernels[kernel] != NULL && gm_cuda_local_bytes(kernel) > 0 &&
-        device->capability >= GM_TA_CAPABILITY_MIN)
-        GM_CU_TRY(err, device, cuFuncSetAttribute, device->kernels[kernel],
-                  GM_CU_FUNC_ATTRIBUTE_MAX_DYNAMIC_SHARED_SIZE_BYTES,
-                  (int)gm_cuda_local_bytes(kernel));
-    return GM_OK;
-}
-
-static enum gm_status load_kernels(struct gm_cuda_device *device, struct gm_error *err)
-{
-    struct gm_cuda_image image = gm_cuda_image();
-    if (image.data == NULL)
-        return gm_error_set(err, GM_UNSUPPORTED,
-                            "cuda: this binary was built without CUDA kernels");
-    unsigned code = device->driver.cuModuleLoadData(&device->module, image.data);
-    if (gm_cuda_status(code) == GM_UNSUPPORTED)
-        return gm_error_set(
-            err, GM_UNSUPPORTED,
-            "cuda: device %s (%s) with driver %s does not take the kernels that CUDA %s made: %s; "
-            "./run build on this machine makes ones that suit it",
-            device->info.id, device->info.name, device->info.driver, image.toolkit,
-            gm_cuda_code_name(&device->driver, code));
-    GM_TRY(gm_cuda_check(device, code, "cuModuleLoadData", err));
-    for (size_t i = 0; i < KERNEL_COUNT; i++) {
-        const enum gm_kernel kernel = KERNELS[i];
-        GM_TRY(kernel == GM_KERNEL_tensor_matmul_warpgroups
-                   ? find_warpgroups(device, err)
-                   : find_kernel(device, gm_kernel_name(kernel), &device->kernels[kernel], err));
-        GM_TRY(local_memory_allow(device, kernel, err));
-    }
-    for (int s = 0; s < GM_CUDA_SPECIAL_COUNT; s++)
-        GM_TRY(find_kernel(device, gm_cuda_special_name(s), &device->specials[s], err));
-    return GM_OK;
-}
-
 static enum gm_status find_capability(struct gm_cuda_device *device, int number,
                                       struct gm_error *err)
 {
@@ -223,7 +122,7 @@ static enum gm_status set_up(struct gm_cuda_device *device, struct gm_error *err
     (void)device->driver.cuDevicePrimaryCtxSetFlags_v2(number, GM_CU_CTX_SCHED_BLOCKING_SYNC);
     GM_CU_TRY(err, device, cuDevicePrimaryCtxRetain, &device->context, number);
     GM_CU_TRY(err, device, cuCtxSetCurrent, device->context);
-    GM_TRY(load_kernels(device, err));
+    GM_TRY(gm_cuda_modules_load(device, err));
     GM_TRY(gm_cuda_timeline_init(device, &device->compute, err));
     GM_TRY(gm_cuda_timeline_init(device, &device->copies, err));
     GM_TRY(gm_cuda_timeline_init(device, &device->offload, err));
@@ -290,7 +189,7 @@ enum gm_status gm_cuda_open(const struct gm_device_info *info,
     if (device == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "cuda: no memory for the device's record");
     device->base.ops = &CUDA_DEVICE_OPS;
-    device->base.kernel_at = kernel_at;
+    device->base.kernel_at = gm_cuda_kernel_at;
     device->base.tuning = &device->tuning;
     device->base.compiler = gm_cuda_image().toolkit;
     enum gm_status status = start(device, info, options, err);
@@ -343,8 +242,9 @@ void gm_cuda_close(struct gm_device *base)
         gm_cuda_timeline_fini(device, &device->copies);
         gm_cuda_timeline_fini(device, &device->offload);
         gm_cuda_aside_fini(device);
-        if (device->module != NULL)
-            (void)device->driver.cuModuleUnload(device->module);
+        for (int i = 0; i < 2 && device->timing[i] != NULL; i++)
+            (void)device->driver.cuEventDestroy_v2(device->timing[i]);
+        gm_cuda_modules_unload(device);
         (void)device->driver.cuCtxSetCurrent(NULL);
         if (device->driver.cuDeviceGet(&number, device->ordinal) == GM_CUDA_SUCCESS)
             (void)device->driver.cuDevicePrimaryCtxRelease_v2(number);

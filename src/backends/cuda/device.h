@@ -18,6 +18,7 @@
 
 enum {
     GM_CUDA_EVENTS = 64, /* more than there are pieces: each is then waited for by itself */
+    GM_CUDA_MODULES_MAX = 64,
     GM_CUDA_LARGE_PIECES = 2,
     GM_CUDA_LARGE_PIECE_BYTES = 4 << 20,
     GM_CUDA_SMALL_PIECES = 32,
@@ -27,14 +28,6 @@ enum {
     GM_CUDA_CAPABILITY_INT8 = 75,     /* the first with mma for it */
     GM_CUDA_CAPABILITY_BF16 = 80,     /* the first that has it */
     GM_CUDA_CAPABILITY_TENSOR25 = 90, /* whose tensor cores add 16 terms at once, not 8 */
-};
-
-/* Kernels of this backend alone. */
-enum gm_cuda_special {
-#define GM_CUDA_SPECIAL(name, items) GM_CUDA_SPECIAL_##name,
-#include "backends/cuda/specials.def"
-#undef GM_CUDA_SPECIAL
-    GM_CUDA_SPECIAL_COUNT
 };
 
 /* The marks of one stream. Mark n is event n modulo GM_CUDA_EVENTS; a mark whose event was recorded
@@ -81,14 +74,15 @@ struct gm_cuda_device {
     struct gm_tuning tuning;
     int ordinal;
     struct CUctx_st *context;
-    struct CUmod_st *module;
+    struct CUmod_st *modules[GM_CUDA_MODULES_MAX]; /* one for each file of kernels */
+    uint32_t module_count;
     struct CUfunc_st *kernels[GM_KERNEL_ALL_COUNT];
-    struct CUfunc_st *specials[GM_CUDA_SPECIAL_COUNT];
     int capability; /* 90 for 9.0 */
     struct gm_cuda_timeline compute;
     struct gm_cuda_timeline copies;
     struct gm_cuda_timeline offload; /* its stream and events only, without marks */
     struct gm_cuda_aside aside;
+    struct CUevent_st *timing[2]; /* around a launch; NULL until one is watched */
     struct gm_cuda_staging staging;
     uint64_t memory_bytes_max;
     uint64_t memory_bytes_used;
@@ -137,6 +131,14 @@ enum gm_status gm_cuda_status(unsigned code);
 /* The same as GM_TRY for a call of the driver. */
 #define GM_CU_TRY(err, device, call, ...)                                                          \
     GM_TRY(gm_cuda_check((device), (device)->driver.call(__VA_ARGS__), #call, (err)))
+
+/* ---- kernels (modules.c) ---- */
+
+/* Loads the kernels that the device may launch. */
+enum gm_status gm_cuda_modules_load(struct gm_cuda_device *device,
+                                    struct gm_error *err) GM_MUST_USE;
+void gm_cuda_modules_unload(struct gm_cuda_device *device);
+const char *gm_cuda_kernel_at(const struct gm_device *device, uint32_t index);
 
 /* ---- timelines (timeline.c) ---- */
 

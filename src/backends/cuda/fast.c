@@ -29,9 +29,8 @@ static enum gm_status fast_open(struct gm_cuda_device *device, struct gm_error *
     if (gm_cuda_lt_load(&fast->lt, &fast->handle, NULL) != GM_OK) {
         if (device->base.reason[0] == '\0') /* else it is said already, or worse is */
             snprintf(device->base.reason, sizeof device->base.reason,
-                     "%s on tensor cores: no " GM_CUDA_LT_NAMES " starts, so it "
-                     "multiplies as %s does",
-                     gm_profile_name(GM_PROFILE_FAST), gm_profile_name(GM_PROFILE_EXACT));
+                     "%s: no " GM_CUDA_LT_NAMES " starts, so it multiplies as %s does",
+                     gm_profile_name(GM_PROFILE_FAST), gm_profile_name(device->base.cores));
         return GM_OK;
     }
     return gm_cuda_memory_new(device, GM_CUDA_WORKSPACE_BYTES, "workspace", &fast->workspace, err);

@@ -1,11 +1,10 @@
-/* Profile fast/1: matrix products by cuBLASLt from operands in bf16, accumulated in f32, and what
-   lies between them in bf16 as well (values.h); everything else by the kernels that serve the exact
-   profile. Where cuBLASLt is not there, or has no way to a product, these serve alone. */
+/* Profile fast/1 runs a program as the GPU's tensor profile would, but gives its matmuls to
+   cuBLASLt. Where that is not there, or has no way to one of them, our own kernels serve. */
 #ifndef GM_CUDA_FAST_H
 #define GM_CUDA_FAST_H
 
 #include "backends/common/steps.h"
-#include "backends/cuda/values.h"
+#include "backends/cuda/device.h"
 
 enum { GM_CUDA_WORKSPACE_BYTES = 32 << 20 };
 
@@ -22,11 +21,11 @@ enum gm_status gm_cuda_lt_check(struct gm_cuda_device *device, unsigned code, co
 
 /* ---- the products of a program (products.c) ---- */
 
+struct gm_cuda_product;
 struct gm_cuda_products;
 
 /* GM_UNSUPPORTED: cuBLASLt has no way to one of them. */
 enum gm_status gm_cuda_products_new(struct gm_cuda_device *device, const struct gm_steps *steps,
-                                    const struct gm_cuda_values *values,
                                     struct gm_cuda_products **out,
                                     struct gm_error *err) GM_MUST_USE;
 void gm_cuda_products_free(struct gm_cuda_device *device, struct gm_cuda_products *products);
@@ -35,18 +34,19 @@ void gm_cuda_products_free(struct gm_cuda_device *device, struct gm_cuda_product
 enum gm_status gm_cuda_products_time(struct gm_cuda_device *device,
                                      struct gm_cuda_products *products, unsigned long long memory,
                                      uint64_t memory_bytes, struct gm_error *err) GM_MUST_USE;
-/* The index-th product adds its bias itself: the steps that would do it are left out. */
-bool gm_cuda_product_has_bias(const struct gm_cuda_products *products, uint32_t index);
+/* Returns NULL if the step launches a kernel. */
+struct gm_cuda_product *gm_cuda_product_find(const struct gm_cuda_products *products,
+                                             const struct gm_steps *steps,
+                                             const struct gm_step *step);
 
-/* Where a product finds its operands in bf16 and its bias, 0 where it adds none, and leaves its
-   result. */
+/* These are the addresses of a product's struct gm_matmul_args. */
 struct gm_cuda_product_at {
-    unsigned long long a, b, y, bias;
+    unsigned long long a, b, y, bias, addend;
 };
 
-/* Enqueues the index-th product. */
+/* Enqueues the product. */
 enum gm_status gm_cuda_product_run(struct gm_cuda_device *device,
-                                   const struct gm_cuda_products *products, uint32_t index,
+                                   const struct gm_cuda_product *product,
                                    const struct gm_cuda_product_at *at,
                                    struct gm_error *err) GM_MUST_USE;
 

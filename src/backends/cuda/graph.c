@@ -156,16 +156,14 @@ static enum gm_status capture(struct gm_cuda_prepared *p, struct CUgraph_st **ou
     return status;
 }
 
-/* A launch of many rows has several parts, and a batch has one node for all its members. */
+/* A launch may have several parts, and a batch has one node for all its members. */
 static uint64_t node_count(const struct gm_cuda_prepared *p)
 {
     uint64_t count = p->steps.transfer_count;
     for (uint32_t i = 0; p->fused.turns != NULL && i < p->work_count; i++)
         count -= p->fused.turns[i].joins;
     for (const struct gm_cuda_work *work = p->work; work < p->work + p->work_count; work++)
-        count += work->library
-                     ? 1
-                     : (work->launch.rows + work->launch.rows_max - 1) / work->launch.rows_max;
+        count += gm_cuda_launch_count(&work->launch);
     return count;
 }
 

@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 struct gm_cuda_image {
-    const void *data; /* a fatbin; NULL: built without CUDA kernels */
+    const void *data; /* fatbins, one after the other; NULL: built without CUDA kernels */
     size_t size_bytes;
     const char *toolkit; /* that made it: "13.0"; "" without kernels */
 };

@@ -13,46 +13,40 @@ struct layout {
     uint64_t size_bytes;
 };
 
-static uint64_t arena_bytes_of(const struct gm_cuda_values *values,
-                               const struct gm_cuda_fused *fused, const struct gm_steps *steps)
+static uint64_t arena_bytes_of(const struct gm_cuda_fused *fused, const struct gm_steps *steps)
 {
-    if (fused->offsets != NULL)
-        return gm_plan_aligned_bytes(fused->arena_bytes);
-    return gm_plan_aligned_bytes(values->plan == NULL ? steps->plan->arena_bytes
-                                                      : values->arena_bytes);
+    return gm_plan_aligned_bytes(fused->offsets != NULL ? fused->arena_bytes
+                                                        : steps->plan->arena_bytes);
 }
 
 /* Arena and scratch memory take `least_bytes` at least. */
-static struct layout layout_of(const struct gm_cuda_values *values,
-                               const struct gm_cuda_fused *fused, const struct gm_steps *steps,
-                               uint64_t scratch_bytes, uint64_t least_bytes)
+static struct layout layout_of(const struct gm_cuda_fused *fused, const struct gm_steps *steps,
+                               uint64_t least_bytes)
 {
-    struct layout l = {.scratch = arena_bytes_of(values, fused, steps)};
-    l.faults = gm_plan_aligned_bytes(
-        gm_u64_max(least_bytes, l.scratch + gm_u64_max(scratch_bytes, steps->scratch_bytes)));
+    struct layout l = {.scratch = arena_bytes_of(fused, steps)};
+    l.faults = gm_plan_aligned_bytes(gm_u64_max(least_bytes, l.scratch + steps->scratch_bytes));
     l.roots = l.faults + gm_plan_aligned_bytes(steps->check_count * sizeof(uint32_t));
     l.size_bytes = l.roots + gm_plan_aligned_bytes(steps->roots_bytes + fused->late_bytes);
     return l;
 }
 
-/* What is native is known once it is tested. */
-struct gm_tuning gm_cuda_tuning_of(const struct gm_cuda_device *device)
+/* fast/1 needs no particular bits, so it takes tensor cores that add in another way too. */
+static struct gm_tuning tuning_for(const struct gm_cuda_device *device, const struct gm_plan *plan,
+                                   enum gm_profile profile, bool library)
 {
-    struct gm_tuning tuning = device->tuning;
-    tuning.tensor = gm_profile_tc(device->base.native);
-    tuning.warpgroups = device->base.warpgroups;
-    tuning.int8 = device->base.int8;
+    struct gm_tuning tuning = gm_device_tuning(&device->base);
+    if (profile == GM_PROFILE_FAST && gm_program_suits(plan->program, profile))
+        tuning.tensor = tuning.rounds = gm_profile_tc(device->base.cores);
+    tuning.library = library && tuning.rounds != 0;
     return tuning;
 }
 
-/* All by our own kernels. The attention of fast/1 reads its tensors where the plan has them. */
-static enum gm_status kernels_plan(const struct gm_cuda_device *device, const struct gm_plan *plan,
-                                   bool fast, bool tapped, struct gm_steps *steps,
-                                   struct gm_cuda_fused *fused, struct gm_error *err)
+static enum gm_status steps_plan(const struct gm_plan *plan, struct gm_tuning tuning, bool tapped,
+                                 struct gm_steps *steps, struct gm_cuda_fused *fused,
+                                 struct gm_error *err)
 {
-    const struct gm_tuning tuning = gm_cuda_tuning_of(device);
-    GM_TRY(gm_steps_init(steps, plan, &tuning, false, err));
-    return fast ? GM_OK : gm_cuda_fuse(steps, &tuning, tapped, fused, err);
+    GM_TRY(gm_steps_init(steps, plan, &tuning, err));
+    return gm_cuda_fuse(steps, &tuning, tapped, fused, err);
 }
 
 /* Arena and scratch memory of the steps for a tap; 0 where `quick` are the same. */
@@ -65,37 +59,29 @@ static enum gm_status tapped_measure(const struct gm_cuda_device *device,
     *out_bytes = 0;
     if (quick->late_roots == NULL)
         return GM_OK;
-    const enum gm_status status = kernels_plan(device, plan, false, true, &steps, &fused, err);
-    *out_bytes = layout_of(&(struct gm_cuda_values){0}, &fused, &steps, 0, 0).faults;
+    const enum gm_status status =
+        steps_plan(plan, gm_device_tuning(&device->base), true, &steps, &fused, err);
+    *out_bytes = layout_of(&fused, &steps, 0).faults;
     gm_cuda_fused_fini(&fused);
     gm_steps_fini(&steps);
     return status;
 }
 
-/* Beyond the plan's arena, of which fast/1 and fused steps may need less. */
-static enum gm_status measure(const struct gm_cuda_device *device, const struct gm_plan *plan,
-                              uint64_t scratch_bytes, bool fast, bool library, uint64_t *out)
+/* Beyond the plan's arena, of which fused steps may need less. UINT64_MAX: the host has no memory
+   to find out. */
+static uint64_t measure(const struct gm_cuda_device *device, const struct gm_plan *plan,
+                        struct gm_tuning tuning)
 {
     struct gm_steps steps;
-    struct gm_cuda_values values = {0};
-    const struct gm_tuning tuning = gm_cuda_tuning_of(device);
     struct gm_cuda_fused fused = {0};
-    enum gm_status status = library ? gm_steps_init(&steps, plan, &tuning, true, NULL)
-                                    : kernels_plan(device, plan, fast, false, &steps, &fused, NULL);
-    uint64_t tapped_bytes = 0;
-    if (status == GM_OK)
-        status = tapped_measure(device, plan, &fused, &tapped_bytes, NULL);
-    if (status == GM_OK && library)
-        status = gm_cuda_values_init(&values, device, &steps, NULL);
-    if (status == GM_OK) {
-        uint64_t size_bytes =
-            layout_of(&values, &fused, &steps, scratch_bytes, tapped_bytes).size_bytes;
-        *out = size_bytes > plan->arena_bytes ? size_bytes - plan->arena_bytes : 0;
-    }
-    gm_cuda_values_fini(&values);
+    uint64_t tapped_bytes = 0, bytes = UINT64_MAX;
+    if (steps_plan(plan, tuning, false, &steps, &fused, NULL) == GM_OK &&
+        tapped_measure(device, plan, &fused, &tapped_bytes, NULL) == GM_OK)
+        bytes = gm_u64_saturating_sub(layout_of(&fused, &steps, tapped_bytes).size_bytes,
+                                      plan->arena_bytes);
     gm_cuda_fused_fini(&fused);
     gm_steps_fini(&steps);
-    return status;
+    return bytes;
 }
 
 /* Whether cuBLASLt is there is found out when the first program is prepared for fast/1; until then
@@ -104,17 +90,12 @@ uint64_t gm_cuda_overhead_bytes(const struct gm_device *base, const struct gm_pl
                                 enum gm_profile profile)
 {
     const struct gm_cuda_device *device = gm_cuda_device_of(base);
-    uint64_t plain = UINT64_MAX;
-    uint64_t fast = UINT64_MAX;
-    uint64_t scratch =
-        profile == GM_PROFILE_FAST ? gm_cuda_attention_scratch_bytes(device, plan->program) : 0;
-    if (measure(device, plan, scratch, profile == GM_PROFILE_FAST, false, &plain) != GM_OK)
-        return UINT64_MAX;
+    const uint64_t own = measure(device, plan, tuning_for(device, plan, profile, false));
     if (profile != GM_PROFILE_FAST || gm_cuda_fast_absent(device))
-        return plain;
-    if (measure(device, plan, scratch, true, true, &fast) != GM_OK)
-        return UINT64_MAX;
-    return gm_u64_max(plain, fast) + gm_cuda_unshared_bytes(base, plan, profile);
+        return own;
+    const uint64_t most =
+        gm_u64_max(own, measure(device, plan, tuning_for(device, plan, profile, true)));
+    return most == UINT64_MAX ? most : most + GM_CUDA_WORKSPACE_BYTES;
 }
 
 uint64_t gm_cuda_unshared_bytes(const struct gm_device *device, const struct gm_plan *plan,
@@ -133,32 +114,30 @@ static enum gm_status steps_make(struct gm_cuda_prepared *p, enum gm_profile pro
                                  struct gm_error *err)
 {
     struct gm_cuda_device *device = gm_cuda_prepared_device(p);
-    const struct gm_tuning tuning = gm_cuda_tuning_of(device);
     if (profile == GM_PROFILE_FAST) {
         enum gm_status status = gm_cuda_fast_need(device, err);
         if (status == GM_OK) {
-            GM_TRY(gm_steps_init(&p->steps, p->plan, &tuning, true, err));
-            GM_TRY(gm_cuda_values_init(&p->values, device, &p->steps, err));
-            status = gm_cuda_products_new(device, &p->steps, &p->values, &p->products, err);
+            GM_TRY(steps_plan(p->plan, tuning_for(device, p->plan, profile, true), false, &p->steps,
+                              &p->fused, err));
+            status = gm_cuda_products_new(device, &p->steps, &p->products, err);
         }
         if (status != GM_UNAVAILABLE && status != GM_UNSUPPORTED)
             return status;
-        gm_cuda_values_fini(&p->values);
+        gm_cuda_fused_fini(&p->fused);
         gm_steps_fini(&p->steps);
     }
-    return kernels_plan(device, p->plan, p->fast, false, &p->steps, &p->fused, err);
+    return steps_plan(p->plan, tuning_for(device, p->plan, profile, false), false, &p->steps,
+                      &p->fused, err);
 }
 
 static enum gm_status memory_make(struct gm_cuda_prepared *p, struct gm_buffer *workspace,
                                   struct gm_error *err)
 {
     struct gm_cuda_device *device = gm_cuda_prepared_device(p);
-    uint64_t scratch_bytes =
-        p->fast ? gm_cuda_attention_scratch_bytes(device, p->plan->program) : 0;
     uint64_t tapped_bytes;
     GM_TRY(tapped_measure(device, p->plan, &p->fused, &tapped_bytes, err));
     p->list = tapped_bytes != 0 ? GM_CUDA_LIST_QUICK : GM_CUDA_LIST_ONLY;
-    struct layout l = layout_of(&p->values, &p->fused, &p->steps, scratch_bytes, tapped_bytes);
+    struct layout l = layout_of(&p->fused, &p->steps, tapped_bytes);
     p->in_workspace = workspace != NULL && workspace->size_bytes >= l.size_bytes;
     if (p->in_workspace) {
         const struct gm_cuda_buffer *block = gm_cuda_buffer_of(workspace);
@@ -202,14 +181,15 @@ enum gm_status gm_cuda_list_choose(struct gm_cuda_prepared *p, struct gm_error *
     if (p->list == GM_CUDA_LIST_ONLY || p->list == wanted)
         return GM_OK;
     GM_CU_TRY(err, device, cuStreamSynchronize, device->compute.stream);
-    const enum gm_status status = kernels_plan(device, p->plan, false, tapped, &steps, &fused, err);
+    const enum gm_status status =
+        steps_plan(p->plan, gm_device_tuning(&device->base), tapped, &steps, &fused, err);
     gm_cuda_fused_fini(status == GM_OK ? &p->fused : &fused);
     gm_steps_fini(status == GM_OK ? &p->steps : &steps);
     GM_TRY(status);
     p->list = GM_CUDA_LIST_LOST;
     p->steps = steps;
     p->fused = fused;
-    p->scratch = p->memory + arena_bytes_of(&p->values, &fused, &steps);
+    p->scratch = p->memory + arena_bytes_of(&fused, &steps);
     /* Graphs stay valid: they hold copies of the quick list's parameters, and taps replay none. */
     gm_cuda_parameters_fini(p);
     GM_TRY(gm_cuda_parameters_init(p, err));
@@ -231,7 +211,6 @@ enum gm_status gm_cuda_prepare(struct gm_device *base, const struct gm_plan *pla
         return gm_error_set(err, GM_NO_MEMORY, "cuda: no memory for a program's record");
     p->base.device = base;
     p->plan = plan;
-    p->fast = profile == GM_PROFILE_FAST;
     device->object_count++;
     enum gm_status status = make(p, profile, workspace, err);
     if (status != GM_OK) {
@@ -254,7 +233,6 @@ void gm_cuda_prepared_free(struct gm_prepared *prepared)
     gm_cuda_graphs_fini(p);
     gm_cuda_parameters_fini(p);
     gm_cuda_products_free(device, p->products);
-    gm_cuda_values_fini(&p->values);
     gm_cuda_fused_fini(&p->fused);
     if (!p->in_workspace)
         gm_cuda_memory_free(device, p->memory, p->memory_bytes);

@@ -12,13 +12,6 @@
  */
 enum { GM_CUDA_GRAPHS = 32 };
 
-union gm_cuda_param {
-    unsigned long long address;
-    uint64_t u64;
-    uint32_t u32;
-    float f32;
-};
-
 /* A parameter that is the address of an input or output of the program. */
 struct gm_cuda_patch {
     uint32_t param;
@@ -28,12 +21,9 @@ struct gm_cuda_patch {
 /* What one step runs: a launch, or a product of the library. */
 struct gm_cuda_work {
     uint32_t node; /* that it belongs to */
-    bool library;
-    uint32_t product;             /* of the library: its number */
-    uint32_t operands;            /* the first of its parameters: a, b, y, and the bias, if */
-    bool bias;                    /* it adds one */
-    struct gm_cuda_launch launch; /* otherwise */
-    bool aside;                   /* it may run beside what follows */
+    struct gm_cuda_launch launch;
+    struct gm_cuda_product *product; /* NULL: the launch is a kernel's */
+    bool aside;                      /* it may run beside what follows */
 };
 
 /* A set of buffers that a program has run on, and the graph of such a run (graph.c). */
@@ -54,10 +44,8 @@ struct gm_cuda_prepared {
     struct gm_prepared base; /* first */
     const struct gm_plan *plan;
     struct gm_steps steps;
-    bool fast;                         /* for fast/1 */
     struct gm_cuda_products *products; /* NULL: all by kernels */
-    struct gm_cuda_values values;      /* with products */
-    struct gm_cuda_fused fused;        /* without */
+    struct gm_cuda_fused fused;
     enum gm_cuda_list list;
     /* One block on the device: the arena, scratch memory, fault words, the trace's roots. */
     unsigned long long memory;
@@ -67,7 +55,6 @@ struct gm_cuda_prepared {
     uint32_t work_count;
     struct gm_cuda_work *work;
     union gm_cuda_param *params; /* of all launches */
-    void **param_pointers;       /* one to each of them */
     uint32_t param_count;
     struct gm_cuda_patch *patches;
     uint32_t patch_count;
@@ -86,41 +73,12 @@ struct gm_cuda_prepared {
 /* Lays out the parameters of all steps; memory and sizes must be known. */
 enum gm_status gm_cuda_parameters_init(struct gm_cuda_prepared *prepared,
                                        struct gm_error *err) GM_MUST_USE;
-/* For steps that are added by others than it: the next parameter; a launch whose parameters begin
-   there, and its end, which adds the last one. */
-void gm_cuda_param_add(struct gm_cuda_prepared *prepared, union gm_cuda_param param);
-void gm_cuda_param_value(struct gm_cuda_prepared *prepared, gm_value value);
-struct gm_cuda_launch *gm_cuda_launch_begin(struct gm_cuda_prepared *prepared);
-void gm_cuda_launch_end(struct gm_cuda_prepared *prepared, struct gm_cuda_launch *launch);
 void gm_cuda_parameters_fini(struct gm_cuda_prepared *prepared);
 /* Writes `addresses` where they belong. */
 void gm_cuda_parameters_patch(struct gm_cuda_prepared *prepared);
 
-/* ---- operands.c ---- */
-
-enum { GM_CUDA_PRODUCT_PARAMS = 22, GM_CUDA_PRODUCT_WORK = 4 }; /* at most, of one product */
-
-/* Where the copy in bf16 of a value is. */
-unsigned long long gm_cuda_copy_at(const struct gm_cuda_prepared *prepared, gm_value value);
-/* The index-th product of the library, after copies of what it is the first to read. */
-void gm_cuda_product_add(struct gm_cuda_prepared *prepared, uint32_t node, uint32_t index);
-
-/* ---- attention.c ---- */
-
-enum { GM_CUDA_ATTENTION_PARAMS = 64, GM_CUDA_ATTENTION_WORK = 3 }; /* at most, of one node */
-
-/* Whether the kernels of attention.cu serve this node under fast/1. */
-bool gm_cuda_attention_serves(const struct gm_cuda_device *device, const struct gm_program *program,
-                              const struct gm_node *node);
-/* Scratch memory that they need. */
-uint64_t gm_cuda_attention_scratch_bytes(const struct gm_cuda_device *device,
-                                         const struct gm_program *program);
-/* Their launches, in the place of the node's steps. */
-void gm_cuda_attention_add(struct gm_cuda_prepared *prepared, uint32_t node);
-
 /* ---- prepared.c ---- */
 
-struct gm_tuning gm_cuda_tuning_of(const struct gm_cuda_device *device);
 /* Makes the steps those that the device's watch needs. */
 enum gm_status gm_cuda_list_choose(struct gm_cuda_prepared *prepared,
                                    struct gm_error *err) GM_MUST_USE;

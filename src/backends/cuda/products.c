@@ -4,35 +4,32 @@
    So y = a . b is asked for as y^T = b^T . a^T, with b as its first operand. */
 #include "backends/cuda/products.h"
 
+#include <string.h>
+
+#include "backends/common/lower/lower_gpu.h"
 #include "foundations/base/mem.h"
 
-/* A single product goes over whole eights wherever there is room for what is too much: that is what
-   the fast ways of the library want, of columns, rows and the length of sums. What operands have
-   beyond their own is +0. */
-static struct gm_cuda_shape shape_of(const struct gm_cuda_values *values,
-                                     const struct gm_node *node)
+static struct gm_cuda_shape shape_of(const struct gm_steps *steps, const struct gm_step *step)
 {
-    const struct gm_program *program = values->plan->program;
-    const struct gm_tensor_desc *a = &program->values[node->inputs[0]];
-    const struct gm_tensor_desc *b = &program->values[node->inputs[1]];
-    const struct gm_cuda_value *y = &values->values[node->output_first];
-    bool batched = node->attrs[2] != 0;
-    struct gm_cuda_shape s = {.trans_a = node->attrs[0] != 0,
-                              .trans_b = node->attrs[1] != 0,
-                              .bias = node->input_count == 3,
-                              .half = y->half};
-    uint64_t a_rows = batched ? a->dims[a->rank - 2] : gm_tensor_rows(a);
-    uint64_t b_rows = batched ? b->dims[b->rank - 2] : gm_tensor_rows(b);
-    s.m = s.trans_a ? gm_tensor_cols(a) : a_rows;
-    s.k = s.trans_a ? a_rows : gm_tensor_cols(a);
-    s.n = s.trans_b ? b_rows : gm_tensor_cols(b);
-    s.batch = gm_tensor_rows(&program->values[node->output_first]) / s.m;
-    if (!batched) {
-        s.m = y->rows;
-        s.n = s.half ? gm_cuda_eights(s.n) : s.n;
-        s.k = gm_cuda_eights(s.k);
+    const struct gm_matmul_args *args = gm_step_fields(steps, step);
+    return (struct gm_cuda_shape){args->m.number,     args->n.number,
+                                  args->k.number,     step->rows,
+                                  args->flags.number, !gm_arg_is_null(args->end.bias)};
+}
+
+struct gm_cuda_product *gm_cuda_product_find(const struct gm_cuda_products *products,
+                                             const struct gm_steps *steps,
+                                             const struct gm_step *step)
+{
+    if (step->kernel != GM_KERNEL_library_matmul)
+        return NULL;
+    const struct gm_cuda_shape shape = shape_of(steps, step);
+    for (struct gm_cuda_product *p = products->products; p < products->products + products->count;
+         p++) {
+        if (memcmp(&p->shape, &shape, sizeof shape) == 0)
+            return p;
     }
-    return s;
+    return NULL;
 }
 
 /* ---- descriptions ---- */
@@ -65,10 +62,10 @@ static uint64_t bytes_of(const struct matrix *x)
     return x->batch * x->batch_step * (x->type == GM_CUDA_R_16BF ? 2 : 4);
 }
 
-/* An operand in bf16. */
+/* A packed operand in bf16. */
 static struct matrix operand_of(const struct gm_cuda_shape *s, uint64_t rows, uint64_t cols)
 {
-    uint64_t step = gm_cuda_eights(cols);
+    uint64_t step = 2 * gm_lower_gpu_words(cols);
     return (struct matrix){GM_CUDA_R_16BF, rows, cols, step, s->batch, rows * step};
 }
 
@@ -83,16 +80,19 @@ enum gm_status gm_cuda_product_set_u32(struct gm_cuda_device *device, gm_lt_prod
 static enum gm_status describe(struct gm_cuda_device *device, const struct gm_cuda_shape *s,
                                struct gm_cuda_product *p, struct gm_error *err)
 {
-    const struct matrix a = s->trans_a ? operand_of(s, s->k, s->m) : operand_of(s, s->m, s->k);
-    const struct matrix b = s->trans_b ? operand_of(s, s->n, s->k) : operand_of(s, s->k, s->n);
-    const unsigned type = s->half ? GM_CUDA_R_16BF : GM_CUDA_R_32F;
-    const struct matrix y = {type, s->m, s->n, s->n, s->batch, s->m * s->n};
+    const bool turned_a = s->flags & GM_MATMUL_TURNED_LEFT;
+    const bool turned_b = s->flags & GM_MATMUL_TURNED_RIGHT;
+    /* The library's fast ways want whole vectors along K, which the padding with +0 gives. */
+    const uint64_t k = turned_a || turned_b ? s->k : 2 * gm_lower_gpu_words(s->k);
+    const struct matrix a = turned_a ? operand_of(s, k, s->m) : operand_of(s, s->m, k);
+    const struct matrix b = turned_b ? operand_of(s, k, s->n) : operand_of(s, s->n, k);
+    const struct matrix y = {GM_CUDA_R_32F, s->m, s->n, s->n, s->batch, s->m * s->n};
     GM_LT_TRY(err, device, cublasLtMatmulDescCreate, &p->description, GM_CUBLAS_COMPUTE_32F,
               GM_CUDA_R_32F);
     GM_TRY(gm_cuda_product_set_u32(device, p->description, GM_CUBLASLT_MATMUL_DESC_TRANSA,
-                                   s->trans_b ? GM_CUBLAS_OP_T : GM_CUBLAS_OP_N, err));
+                                   turned_b ? GM_CUBLAS_OP_N : GM_CUBLAS_OP_T, err));
     GM_TRY(gm_cuda_product_set_u32(device, p->description, GM_CUBLASLT_MATMUL_DESC_TRANSB,
-                                   s->trans_a ? GM_CUBLAS_OP_T : GM_CUBLAS_OP_N, err));
+                                   turned_a ? GM_CUBLAS_OP_T : GM_CUBLAS_OP_N, err));
     GM_TRY(layout_new(device, &a, &p->a, err));
     GM_TRY(layout_new(device, &b, &p->b, err));
     p->a_bytes = bytes_of(&a);
@@ -104,51 +104,50 @@ static enum gm_status describe(struct gm_cuda_device *device, const struct gm_cu
 /* ---- life ---- */
 
 static enum gm_status make_each(struct gm_cuda_device *device, const struct gm_steps *steps,
-                                const struct gm_cuda_values *values, gm_lt_preference preference,
-                                struct gm_cuda_products *products, struct gm_error *err)
+                                gm_lt_preference preference, struct gm_cuda_products *products,
+                                struct gm_error *err)
 {
     const uint64_t workspace_bytes = GM_CUDA_WORKSPACE_BYTES;
     GM_LT_TRY(err, device, cublasLtMatmulPreferenceSetAttribute, preference,
               GM_CUBLASLT_MATMUL_PREF_MAX_WORKSPACE_BYTES, &workspace_bytes,
               sizeof workspace_bytes);
-    struct gm_cuda_product *p = products->products;
-    for (uint32_t i = 0; i < steps->count; i++) {
-        if (!steps->steps[i].library)
+    for (const struct gm_step *step = steps->steps; step < steps->steps + steps->count; step++) {
+        if (step->kernel != GM_KERNEL_library_matmul ||
+            gm_cuda_product_find(products, steps, step) != NULL)
             continue;
-        p->shape = shape_of(values, &steps->program->nodes[steps->steps[i].node]);
+        struct gm_cuda_product *p = &products->products[products->count++];
+        p->shape = shape_of(steps, step);
         if (p->shape.batch > INT32_MAX)
             return gm_error_set(err, GM_UNSUPPORTED, "cuda: a batch of more than 2^31 matmuls");
         GM_TRY(describe(device, &p->shape, p, err));
         GM_TRY(gm_cuda_ways_find(device, preference, p, err));
-        p++;
     }
     return GM_OK;
 }
 
 static enum gm_status make(struct gm_cuda_device *device, const struct gm_steps *steps,
-                           const struct gm_cuda_values *values, struct gm_cuda_products *products,
-                           struct gm_error *err)
+                           struct gm_cuda_products *products, struct gm_error *err)
 {
     gm_lt_preference preference;
+    uint32_t most = 0;
     for (uint32_t i = 0; i < steps->count; i++)
-        products->count += steps->steps[i].library;
-    products->products = gm_mem_new(products->count, sizeof *products->products);
+        most += steps->steps[i].kernel == GM_KERNEL_library_matmul;
+    products->products = gm_mem_new(most, sizeof *products->products);
     if (products->products == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "cuda: no memory to describe matmuls");
     GM_LT_TRY(err, device, cublasLtMatmulPreferenceCreate, &preference);
-    enum gm_status status = make_each(device, steps, values, preference, products, err);
+    enum gm_status status = make_each(device, steps, preference, products, err);
     (void)device->fast->lt.cublasLtMatmulPreferenceDestroy(preference);
     return status;
 }
 
 enum gm_status gm_cuda_products_new(struct gm_cuda_device *device, const struct gm_steps *steps,
-                                    const struct gm_cuda_values *values,
                                     struct gm_cuda_products **out, struct gm_error *err)
 {
     struct gm_cuda_products *products = gm_mem_new(1, sizeof *products);
     if (products == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "cuda: no memory to describe matmuls");
-    enum gm_status status = make(device, steps, values, products, err);
+    enum gm_status status = make(device, steps, products, err);
     if (status != GM_OK) {
         gm_cuda_products_free(device, products);
         return status;
@@ -172,15 +171,10 @@ void gm_cuda_products_free(struct gm_cuda_device *device, struct gm_cuda_product
 {
     if (products == NULL)
         return;
-    for (uint32_t i = 0; products->products != NULL && i < products->count; i++)
+    for (uint32_t i = 0; i < products->count; i++)
         product_fini(&device->fast->lt, &products->products[i]);
     gm_mem_free(products->products);
     gm_mem_free(products);
-}
-
-bool gm_cuda_product_has_bias(const struct gm_cuda_products *products, uint32_t index)
-{
-    return products->products[index].bias;
 }
 
 /* ---- running ---- */
@@ -191,18 +185,16 @@ static void *pointer(unsigned long long address)
     return (void *)(uintptr_t)address;
 }
 
-enum gm_status gm_cuda_product_run(struct gm_cuda_device *device,
-                                   const struct gm_cuda_products *products, uint32_t index,
+enum gm_status gm_cuda_product_run(struct gm_cuda_device *device, const struct gm_cuda_product *p,
                                    const struct gm_cuda_product_at *at, struct gm_error *err)
 {
-    static const float one = 1.0f;
-    static const float zero = 0.0f;
-    const struct gm_cuda_product *p = &products->products[index];
-    if (p->bias)
+    const float alpha = 1.0f, beta = at->addend != 0 ? 1.0f : 0.0f;
+    if (p->shape.bias)
         GM_TRY(gm_cuda_product_set_bias(device, p, at->bias, err));
-    GM_LT_TRY(err, device, cublasLtMatmul, device->fast->handle, p->description, &one,
-              pointer(at->b), p->b, pointer(at->a), p->a, &zero, pointer(at->y), p->y,
-              pointer(at->y), p->y, &p->ways[p->way], pointer(device->fast->workspace),
-              GM_CUDA_WORKSPACE_BYTES, device->compute.stream);
+    GM_LT_TRY(err, device, cublasLtMatmul, device->fast->handle, p->description, &alpha,
+              pointer(at->b), p->b, pointer(at->a), p->a, &beta,
+              pointer(at->addend != 0 ? at->addend : at->y), p->y, pointer(at->y), p->y,
+              &p->ways[p->way], pointer(device->fast->workspace), GM_CUDA_WORKSPACE_BYTES,
+              device->compute.stream);
     return GM_OK;
 }

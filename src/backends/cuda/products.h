@@ -7,12 +7,9 @@
 
 enum { GM_CUDA_WAYS_MAX = 8 };
 
-/* y (m, n) = a (m, k) . b (k, n), `batch` times; a transposed operand lies in memory the other way
-   round. */
+/* These are the numbers of a struct gm_matmul_args, and whether it has a bias. */
 struct gm_cuda_shape {
-    bool trans_a, trans_b, bias, half;
-    uint64_t m, n, k;
-    uint64_t batch;
+    uint64_t m, n, k, batch, flags, bias;
 };
 
 struct gm_cuda_product {
@@ -23,12 +20,11 @@ struct gm_cuda_product {
     gm_lt_algorithm ways[GM_CUDA_WAYS_MAX]; /* that the library knows, the likely best first */
     uint32_t way_count;
     uint32_t way; /* the one that is gone */
-    bool bias;    /* added by the library */
 };
 
 struct gm_cuda_products {
     uint32_t count;
-    struct gm_cuda_product *products; /* in the order of the library steps */
+    struct gm_cuda_product *products; /* one for each shape */
 };
 
 enum gm_status gm_cuda_product_set_u32(struct gm_cuda_device *device, gm_lt_product product,

@@ -39,17 +39,15 @@ static void mark_buffers(struct gm_buffer *const *buffers, uint32_t count, uint6
 static enum gm_status product(struct gm_cuda_prepared *p, const struct gm_cuda_work *work,
                               struct gm_error *err)
 {
-    const union gm_cuda_param *params = &p->params[work->operands];
-    const struct gm_cuda_product_at at = {
-        .a = params[0].address,
-        .b = params[1].address,
-        .y = params[2].address,
-        .bias = work->bias ? params[3].address : 0,
-    };
+    const union gm_cuda_param *params = work->launch.params;
+#define AT(field)                                                                                  \
+    params[offsetof(struct gm_matmul_args, field) / sizeof(struct gm_launch_arg)].address
+    const struct gm_cuda_product_at at = {AT(a), AT(b), AT(end.y), AT(end.bias), AT(end.addend)};
+#undef AT
     struct gm_cuda_device *device = gm_cuda_prepared_device(p);
-    const uint64_t start_ns = gm_clock_monotonic_ns();
-    GM_TRY(gm_cuda_product_run(device, p->products, work->product, &at, err));
-    return gm_cuda_launch_tell(device, device->compute.stream, "cuBLASLt", start_ns, err);
+    GM_TRY(gm_cuda_launch_begin(device, device->compute.stream, err));
+    GM_TRY(gm_cuda_product_run(device, work->product, &at, err));
+    return gm_cuda_launch_tell(device, device->compute.stream, "cuBLASLt", err);
 }
 
 /* `behind`: the stream aside does not wait yet for what was enqueued last. */
@@ -65,7 +63,7 @@ static enum gm_status enqueue(struct gm_cuda_prepared *p, const struct gm_cuda_w
         return gm_cuda_launch(device, device->aside.stream, &work->launch, err);
     }
     *behind = true;
-    if (work->library)
+    if (work->product != NULL)
         return product(p, work, err);
     return gm_cuda_launch(device, device->compute.stream, &work->launch, err);
 }
@@ -81,8 +79,7 @@ static enum gm_status turn_enqueue(struct gm_cuda_prepared *p, uint32_t *at, boo
     struct gm_batch batch = {};
     for (;; ++*at) {
         const struct gm_step *step = &p->steps.steps[turns[*at].step];
-        gm_cuda_batch_add(&batch, step->kernel, step->count,
-                          p->work[turns[*at].step].launch.params[0],
+        gm_cuda_batch_add(&batch, step->kernel, step->count, p->work[turns[*at].step].launch.params,
                           gm_cuda_batch_param_count(step));
         if (*at + 1 == p->work_count || !turns[*at + 1].joins)
             break;

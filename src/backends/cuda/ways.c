@@ -1,7 +1,5 @@
 /* Ways to a product: the algorithms that cuBLASLt names for it. Its first is a good guess; for
    large products the device tells which is fastest. */
-#include <string.h>
-
 #include "backends/cuda/products.h"
 #include "foundations/base/os/clock.h"
 
@@ -47,57 +45,30 @@ static bool ask(struct gm_cuda_device *device, gm_lt_preference preference,
     return p->way_count > 0;
 }
 
-/* Parts of a sum are not added up in bf16. */
-static enum gm_status prefer(struct gm_cuda_device *device, gm_lt_preference preference,
-                             const struct gm_cuda_shape *s, struct gm_error *err)
-{
-    const uint32_t schemes =
-        s->half ? GM_CUBLASLT_REDUCTION_SCHEME_COMPUTE_TYPE : GM_CUBLASLT_REDUCTION_SCHEME_MASK;
-    GM_LT_TRY(err, device, cublasLtMatmulPreferenceSetAttribute, preference,
-              GM_CUBLASLT_MATMUL_PREF_REDUCTION_SCHEME_MASK, &schemes, sizeof schemes);
-    return GM_OK;
-}
-
-/* With the bias if the library can, else without, which leaves it to a kernel for f32. What the
-   library is told of the pointer now is only how it is aligned: as all memory of the device is. */
+/* What the library is told of the bias now is only how it is aligned: as all memory of the device
+   is. */
 enum gm_status gm_cuda_ways_find(struct gm_cuda_device *device, gm_lt_preference preference,
                                  struct gm_cuda_product *p, struct gm_error *err)
 {
-    GM_TRY(prefer(device, preference, &p->shape, err));
     if (p->shape.bias) {
         GM_TRY(gm_cuda_product_set_u32(device, p->description, GM_CUBLASLT_MATMUL_DESC_EPILOGUE,
                                        GM_CUBLASLT_EPILOGUE_BIAS, err));
         GM_TRY(gm_cuda_product_set_bias(device, p, device->fast->workspace, err));
-        p->bias = ask(device, preference, p);
-        if (p->bias)
-            return GM_OK;
-        if (p->shape.half)
-            return no_way(&p->shape, err);
-        GM_TRY(gm_cuda_product_set_u32(device, p->description, GM_CUBLASLT_MATMUL_DESC_EPILOGUE,
-                                       GM_CUBLASLT_EPILOGUE_DEFAULT, err));
     }
     return ask(device, preference, p) ? GM_OK : no_way(&p->shape, err);
 }
 
 /* ---- timing ---- */
 
-static bool same_shape(const struct gm_cuda_shape *a, const struct gm_cuda_shape *b)
-{
-    return a->trans_a == b->trans_a && a->trans_b == b->trans_b && a->bias == b->bias &&
-           a->half == b->half && a->m == b->m && a->n == b->n && a->k == b->k &&
-           a->batch == b->batch;
-}
-
 /* UINT64_MAX: the way fails after all. */
-static enum gm_status time_way(struct gm_cuda_device *device,
-                               const struct gm_cuda_products *products, uint32_t index,
+static enum gm_status time_way(struct gm_cuda_device *device, const struct gm_cuda_product *p,
                                const struct gm_cuda_product_at *at, uint64_t *out_ns,
                                struct gm_error *err)
 {
     uint64_t start_ns = 0;
     *out_ns = UINT64_MAX;
     for (int run = 0; run <= RUNS; run++) {
-        enum gm_status status = gm_cuda_product_run(device, products, index, at, err);
+        enum gm_status status = gm_cuda_product_run(device, p, at, err);
         if (status == GM_INTERNAL || status == GM_NO_MEMORY)
             return GM_OK;
         GM_TRY(status);
@@ -117,20 +88,18 @@ static double terms_of(const struct gm_cuda_product *p)
 }
 
 /* Else the ways that come first look slow. What fails here fails again when it is timed. */
-static void warm_up(struct gm_cuda_device *device, const struct gm_cuda_products *products,
-                    uint32_t index, const struct gm_cuda_product_at *at)
+static void warm_up(struct gm_cuda_device *device, const struct gm_cuda_product *p,
+                    const struct gm_cuda_product_at *at)
 {
-    double runs = WARM_RUNS * device->fast->terms_timed_min / terms_of(&products->products[index]);
+    double runs = WARM_RUNS * device->fast->terms_timed_min / terms_of(p);
     int run = 0;
-    while (run < runs && gm_cuda_product_run(device, products, index, at, NULL) == GM_OK)
+    while (run < runs && gm_cuda_product_run(device, p, at, NULL) == GM_OK)
         run++;
 }
 
-static enum gm_status time_product(struct gm_cuda_device *device, struct gm_cuda_products *products,
-                                   uint32_t index, unsigned long long memory, bool cold,
-                                   struct gm_error *err)
+static enum gm_status time_product(struct gm_cuda_device *device, struct gm_cuda_product *p,
+                                   unsigned long long memory, bool cold, struct gm_error *err)
 {
-    struct gm_cuda_product *p = &products->products[index];
     const struct gm_cuda_product_at at = {.a = memory,
                                           .b = memory + gm_plan_aligned_bytes(p->a_bytes),
                                           .y = memory + gm_plan_aligned_bytes(p->a_bytes) +
@@ -139,12 +108,12 @@ static enum gm_status time_product(struct gm_cuda_device *device, struct gm_cuda
     uint64_t best_ns = UINT64_MAX;
     uint32_t best = 0;
     if (cold)
-        warm_up(device, products, index, &at);
+        warm_up(device, p, &at);
     for (uint32_t turn = 0; turn < ROUNDS * p->way_count; turn++) {
         const uint32_t way = turn % p->way_count;
         uint64_t ns;
         p->way = way;
-        GM_TRY(time_way(device, products, index, &at, &ns, err));
+        GM_TRY(time_way(device, p, &at, &ns, err));
         if (ns < best_ns) {
             best_ns = ns;
             best = way;
@@ -154,16 +123,6 @@ static enum gm_status time_product(struct gm_cuda_device *device, struct gm_cuda
     return GM_OK;
 }
 
-static const struct gm_cuda_product *find_twin(const struct gm_cuda_products *products,
-                                               uint32_t index)
-{
-    for (uint32_t i = 0; i < index; i++) {
-        if (same_shape(&products->products[i].shape, &products->products[index].shape))
-            return &products->products[i];
-    }
-    return NULL;
-}
-
 enum gm_status gm_cuda_products_time(struct gm_cuda_device *device,
                                      struct gm_cuda_products *products, unsigned long long memory,
                                      uint64_t memory_bytes, struct gm_error *err)
@@ -171,14 +130,10 @@ enum gm_status gm_cuda_products_time(struct gm_cuda_device *device,
     bool cold = true;
     for (uint32_t i = 0; i < products->count; i++) {
         struct gm_cuda_product *p = &products->products[i];
-        const struct gm_cuda_product *twin = find_twin(products, i);
-        if (twin != NULL) {
-            p->way = twin->way;
-        } else if (terms_of(p) >= device->fast->terms_timed_min && p->way_count > 1 &&
-                   gm_plan_aligned_bytes(p->a_bytes) + gm_plan_aligned_bytes(p->b_bytes) +
-                           p->y_bytes <=
-                       memory_bytes) {
-            GM_TRY(time_product(device, products, i, memory, cold, err));
+        if (terms_of(p) >= device->fast->terms_timed_min && p->way_count > 1 &&
+            gm_plan_aligned_bytes(p->a_bytes) + gm_plan_aligned_bytes(p->b_bytes) + p->y_bytes <=
+                memory_bytes) {
+            GM_TRY(time_product(device, p, memory, cold, err));
             cold = false;
         }
     }

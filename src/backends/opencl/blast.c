@@ -20,21 +20,6 @@ void gm_opencl_blast_load(struct gm_opencl_blast *blast)
     gm_library_close(library);
 }
 
-/* An operand as it lies in memory. */
-struct operand {
-    int transpose;
-    size_t rows, cols;
-};
-
-static struct operand operand_of(const struct gm_tensor_desc *desc, bool batched, bool transposed)
-{
-    return (struct operand){
-        transposed ? TRANSPOSED : AS_IT_IS,
-        (size_t)(batched ? desc->dims[desc->rank - 2] : gm_tensor_rows(desc)),
-        (size_t)gm_tensor_cols(desc),
-    };
-}
-
 static enum gm_status error_of(const struct gm_opencl_api *api, int code, struct gm_error *err)
 {
     if (code == 0)
@@ -45,20 +30,21 @@ static enum gm_status error_of(const struct gm_opencl_api *api, int code, struct
 }
 
 enum gm_status gm_opencl_blast_matmul(const struct gm_opencl_blast *blast,
-                                      const struct gm_opencl_api *api, const struct gm_node *node,
-                                      const struct gm_tensor_desc *values,
+                                      const struct gm_opencl_api *api,
+                                      const struct gm_matmul_args *args, size_t batch,
                                       const struct gm_opencl_matrix *a,
                                       const struct gm_opencl_matrix *b,
                                       const struct gm_opencl_matrix *y, struct gm_error *err)
 {
     struct gm_cl_queue *queue = api->home;
-    bool batched = node->attrs[2] != 0;
-    struct operand left = operand_of(&values[node->inputs[0]], batched, node->attrs[0] != 0);
-    struct operand right = operand_of(&values[node->inputs[1]], batched, node->attrs[1] != 0);
-    size_t m = left.transpose == TRANSPOSED ? left.cols : left.rows;
-    size_t k = left.transpose == TRANSPOSED ? left.rows : left.cols;
-    size_t n = right.transpose == TRANSPOSED ? right.rows : right.cols;
-    size_t batch = (size_t)(gm_tensor_rows(&values[node->output_first]) / m);
+    const size_t m = (size_t)args->m.number, n = (size_t)args->n.number, k = (size_t)args->k.number;
+    const bool trans_a = args->flags.number & GM_MATMUL_TURNED_LEFT;
+    const bool trans_b = !(args->flags.number & GM_MATMUL_TURNED_RIGHT);
+    const struct {
+        int transpose;
+        size_t cols;
+    } left = {trans_a ? TRANSPOSED : AS_IT_IS, trans_a ? m : k},
+      right = {trans_b ? TRANSPOSED : AS_IT_IS, trans_b ? k : n};
     if (batch == 1)
         return error_of(api,
                         blast->gemm(ROW_MAJOR, left.transpose, right.transpose, m, n, k, 1.0f,

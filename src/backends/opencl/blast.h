@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "backends/common/lower/lower.h"
 #include "backends/opencl/api.h"
-#include "foundations/tensors/program.h"
 
 struct gm_opencl_blast {
     /* As CLBlastSgemm, CLBlastSgemmStridedBatched, CLBlastClearCache of clblast_c.h; the first is
@@ -35,11 +35,10 @@ struct gm_opencl_matrix {
     uint64_t offset;
 };
 
-/* Enqueues on the device's queue the product of matmul `node`, without its bias; `values` are its
- * program's. */
+/* Enqueues on the device's queue `batch` products in f32, of the shape that `args` gives. */
 enum gm_status gm_opencl_blast_matmul(const struct gm_opencl_blast *blast,
-                                      const struct gm_opencl_api *api, const struct gm_node *node,
-                                      const struct gm_tensor_desc *values,
+                                      const struct gm_opencl_api *api,
+                                      const struct gm_matmul_args *args, size_t batch,
                                       const struct gm_opencl_matrix *a,
                                       const struct gm_opencl_matrix *b,
                                       const struct gm_opencl_matrix *y,

@@ -94,15 +94,15 @@ static enum gm_status slot_add(struct gm_opencl_prepared *p, struct gm_opencl_sl
 }
 
 static enum gm_status pointer_set(struct gm_opencl_prepared *p, uint32_t step, uint32_t position,
-                                  const struct gm_step_arg *arg, struct gm_error *err)
+                                  const struct gm_launch_arg *arg, struct gm_error *err)
 {
-    struct gm_cl_mem *mem = arg->kind == GM_STEP_ROOTS ? p->roots.mem : p->faults.mem;
-    if (arg->kind == GM_STEP_VALUE) {
+    struct gm_cl_mem *mem = arg->kind == GM_ARG_ROOTS ? p->roots.mem : p->faults.mem;
+    if (arg->kind == GM_ARG_VALUE) {
         enum gm_place place = p->plan->values[arg->number].place;
         if (place == GM_PLACE_INPUT || place == GM_PLACE_OUTPUT)
             return slot_add(p, (struct gm_opencl_slot){step, position, (gm_value)arg->number}, err);
         GM_TRY(value_mem(p, (gm_value)arg->number, &mem, err));
-    } else if (arg->kind == GM_STEP_SCRATCH) {
+    } else if (arg->kind == GM_ARG_SCRATCH) {
         GM_TRY(scratch_mem(p, arg->number, &mem, err));
     }
     GM_CL_TRY(err, &device_of(p)->api, clSetKernelArg, p->kernels[step], position, sizeof mem,
@@ -111,25 +111,22 @@ static enum gm_status pointer_set(struct gm_opencl_prepared *p, uint32_t step, u
 }
 
 static enum gm_status arg_set(struct gm_opencl_prepared *p, uint32_t step, uint32_t position,
-                              const struct gm_step_arg *arg, struct gm_error *err)
+                              const struct gm_launch_arg *arg, struct gm_error *err)
 {
     const struct gm_opencl_api *api = &device_of(p)->api;
     struct gm_cl_kernel *kernel = p->kernels[step];
     uint32_t u32 = (uint32_t)arg->number;
     switch (arg->kind) {
-    case GM_STEP_U64:
+    case GM_ARG_U64:
         GM_CL_TRY(err, api, clSetKernelArg, kernel, position, sizeof arg->number, &arg->number);
         return GM_OK;
-    case GM_STEP_U32:
+    case GM_ARG_U32:
         GM_CL_TRY(err, api, clSetKernelArg, kernel, position, sizeof u32, &u32);
         return GM_OK;
-    case GM_STEP_F32:
+    case GM_ARG_F32:
         GM_CL_TRY(err, api, clSetKernelArg, kernel, position, sizeof arg->f32, &arg->f32);
         return GM_OK;
-    case GM_STEP_VALUE:
-    case GM_STEP_SCRATCH:
-    case GM_STEP_FAULTS:
-    case GM_STEP_ROOTS:
+    default:
         break;
     }
     return pointer_set(p, step, position, arg, err);
@@ -140,7 +137,7 @@ static enum gm_status step_make(struct gm_opencl_prepared *p, uint32_t index, st
     const struct gm_step *step = &p->steps.steps[index];
     struct gm_opencl_device *d = device_of(p);
     uint32_t position = 0;
-    if (step->library)
+    if (step->kernel == GM_KERNEL_library_matmul)
         return GM_OK;
     GM_TRY(gm_opencl_kernel_new(d, step->kernel, &p->kernels[index], err));
     GM_TRY(gm_opencl_range(d, p->kernels[index], step->kernel, step->count, step->rows,
@@ -174,26 +171,20 @@ static enum gm_status offloads_make(struct gm_opencl_prepared *p, struct gm_erro
 /* Without CLBlast the exact kernels serve fast/1, too, and on processors in any case: CLBlast is
    made for GPUs, and on PoCL it has a small fraction of the vector kernels' rate
    (bench/results/cpu.md). */
-static bool takes_library(const struct gm_opencl_device *device, enum gm_profile profile)
+static struct gm_tuning tuning_of(const struct gm_opencl_device *device, enum gm_profile profile)
 {
-    return profile == GM_PROFILE_FAST && device->blast.gemm != NULL &&
-           device->tuning.kind != GM_TUNING_VECTOR;
-}
-
-/* The start-up test changes the device's way. */
-static struct gm_tuning tuning_of(const struct gm_opencl_device *device)
-{
-    struct gm_tuning tuning = device->tuning;
-    tuning.int8 = device->base.int8;
+    struct gm_tuning tuning = gm_device_tuning(&device->base);
+    tuning.library = profile == GM_PROFILE_FAST && device->blast.gemm != NULL &&
+                     device->tuning.kind != GM_TUNING_VECTOR;
     return tuning;
 }
 
-static enum gm_status set_up(struct gm_opencl_prepared *p, bool library,
+static enum gm_status set_up(struct gm_opencl_prepared *p, enum gm_profile profile,
                              struct gm_buffer *workspace, struct gm_error *err)
 {
     struct gm_opencl_device *d = device_of(p);
-    const struct gm_tuning tuning = tuning_of(d);
-    GM_TRY(gm_steps_init(&p->steps, p->plan, &tuning, library, err));
+    const struct gm_tuning tuning = tuning_of(d, profile);
+    GM_TRY(gm_steps_init(&p->steps, p->plan, &tuning, err));
     GM_TRY(take_memory(p, workspace, err));
     p->values = gm_mem_new(p->plan->program->value_count, sizeof *p->values);
     p->kernels = gm_mem_new(p->steps.count, sizeof *p->kernels);
@@ -219,7 +210,7 @@ static enum gm_status prepare(struct gm_device *device, const struct gm_plan *pl
     p->base.device = device;
     p->plan = plan;
     d->object_count++;
-    enum gm_status status = set_up(p, takes_library(d, profile), workspace, err);
+    enum gm_status status = set_up(p, profile, workspace, err);
     if (status != GM_OK) {
         gm_opencl_prepared_free(&p->base);
         return status;
@@ -296,8 +287,8 @@ static uint64_t overhead_bytes(const struct gm_device *device, const struct gm_p
     const struct gm_opencl_device *d = gm_opencl_device_of(device);
     struct gm_steps steps;
     uint64_t bytes = UINT64_MAX;
-    const struct gm_tuning tuning = tuning_of(d);
-    if (gm_steps_init(&steps, plan, &tuning, takes_library(d, profile), NULL) == GM_OK)
+    const struct gm_tuning tuning = tuning_of(d, profile);
+    if (gm_steps_init(&steps, plan, &tuning, NULL) == GM_OK)
         bytes = (with_scratch ? steps.scratch_bytes : 0) + steps.roots_bytes + faults_bytes(&steps);
     gm_steps_fini(&steps);
     return bytes;

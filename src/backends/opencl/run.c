@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "backends/opencl/prepared.h"
+#include "foundations/base/mem.h"
 #include "foundations/base/os/clock.h"
 
 /* What a run was given; the buffers it asks for become part of its work. */
@@ -46,24 +47,28 @@ static enum gm_status slots_set(const struct given *g, struct gm_error *err)
     return GM_OK;
 }
 
-static struct gm_opencl_matrix matrix_of(const struct given *g, gm_value value)
+static struct gm_opencl_matrix matrix_of(const struct given *g, struct gm_launch_arg arg)
 {
-    const struct gm_plan_value *at = &g->p->plan->values[value];
+    const struct gm_opencl_prepared *p = g->p;
+    if (arg.kind == GM_ARG_SCRATCH)
+        return (struct gm_opencl_matrix){
+            p->scratch.mem,
+            ((p->in_workspace ? p->plan->arena_bytes : 0) + arg.number) / sizeof(float)};
+    const struct gm_plan_value *at = &p->plan->values[arg.number];
     if (at->place == GM_PLACE_INPUT || at->place == GM_PLACE_OUTPUT)
-        return (struct gm_opencl_matrix){given_mem(g, value), 0};
-    return (struct gm_opencl_matrix){g->p->arena.mem, at->offset_bytes / sizeof(float)};
+        return (struct gm_opencl_matrix){given_mem(g, (gm_value)arg.number), 0};
+    return (struct gm_opencl_matrix){p->arena.mem, at->offset_bytes / sizeof(float)};
 }
 
 static enum gm_status library_enqueue(const struct given *g, const struct gm_step *step,
                                       struct gm_error *err)
 {
     struct gm_opencl_device *d = gm_opencl_device_of(g->p->base.device);
-    const struct gm_program *program = g->p->plan->program;
-    const struct gm_node *node = &program->nodes[step->node];
-    struct gm_opencl_matrix a = matrix_of(g, node->inputs[0]);
-    struct gm_opencl_matrix b = matrix_of(g, node->inputs[1]);
-    struct gm_opencl_matrix y = matrix_of(g, node->output_first);
-    return gm_opencl_blast_matmul(&d->blast, &d->api, node, program->values, &a, &b, &y, err);
+    const struct gm_matmul_args *args = gm_step_fields(&g->p->steps, step);
+    struct gm_opencl_matrix a = matrix_of(g, args->a);
+    struct gm_opencl_matrix b = matrix_of(g, args->b);
+    struct gm_opencl_matrix y = matrix_of(g, args->end.y);
+    return gm_opencl_blast_matmul(&d->blast, &d->api, args, (size_t)step->rows, &a, &b, &y, err);
 }
 
 enum gm_status gm_opencl_launch_tell(struct gm_opencl_device *d, const char *name,
@@ -93,21 +98,24 @@ static enum gm_status step_watch(struct gm_opencl_prepared *p, uint32_t step, ui
     return GM_OK;
 }
 
-/* Only a plain kernel sees an offset, and those are the slow ones. */
 static int32_t parts_enqueue(const struct gm_opencl_prepared *p, uint32_t i)
 {
     const struct gm_opencl_device *d = gm_opencl_device_of(p->base.device);
-    const struct gm_step *step = &p->steps.steps[i];
-    const size_t rows = p->ranges[i].global[1], down = p->ranges[i].local[1];
-    size_t most = rows;
-    if (gm_kernel_group_items(step->kernel) == 0 && d->tuning.kind == GM_TUNING_GPU)
-        most = (gm_step_rows_max(&p->steps, step, &d->tuning) + down - 1) / down * down;
+    const size_t *all = p->ranges[i].global, *group = p->ranges[i].local;
+    struct gm_step_part part = {all[0] / group[0], all[1] / group[1]};
+    if (d->tuning.kind == GM_TUNING_GPU)
+        part = gm_step_part_of(&p->steps.steps[i], part.columns, part.rows);
+    const size_t most[2] = {(size_t)part.columns * group[0], (size_t)part.rows * group[1]};
+    size_t at[2];
     int32_t code = 0;
-    for (size_t row = 0; code == 0 && row < rows; row += most) {
-        const size_t offset[2] = {0, row};
-        const size_t global[2] = {p->ranges[i].global[0], rows - row < most ? rows - row : most};
-        code = d->api.clEnqueueNDRangeKernel(d->queue, p->kernels[i], 2, row > 0 ? offset : NULL,
-                                             global, p->ranges[i].local, 0, NULL, NULL);
+    for (at[1] = 0; code == 0 && at[1] < all[1]; at[1] += most[1]) {
+        for (at[0] = 0; code == 0 && at[0] < all[0]; at[0] += most[0]) {
+            const size_t global[2] = {(size_t)gm_u64_min(all[0] - at[0], most[0]),
+                                      (size_t)gm_u64_min(all[1] - at[1], most[1])};
+            code = d->api.clEnqueueNDRangeKernel(d->queue, p->kernels[i], 2,
+                                                 at[0] + at[1] > 0 ? at : NULL, global, group, 0,
+                                                 NULL, NULL);
+        }
     }
     return code;
 }
@@ -118,7 +126,7 @@ static enum gm_status step_enqueue(const struct given *g, uint32_t i, struct gm_
     struct gm_opencl_device *d = gm_opencl_device_of(p->base.device);
     const struct gm_step *step = &p->steps.steps[i];
     const uint64_t start_ns = gm_clock_monotonic_ns();
-    if (step->library) {
+    if (step->kernel == GM_KERNEL_library_matmul) {
         GM_TRY(library_enqueue(g, step, err));
         return gm_opencl_launch_tell(d, "CLBlast", start_ns, err);
     }

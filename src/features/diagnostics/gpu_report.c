@@ -62,8 +62,8 @@ static void disabled_features_enable(struct gm_device *device)
     device->profiles[GM_PROFILE_FAST] |= device->fast_apart;
     device->native = device->cores;
     device->int8 = device->int8_most;
-    if (device->has_warpgroups)
-        device->warpgroups = GM_WARPGROUPS_WHERE_FASTER;
+    if (device->tuning != NULL)
+        device->tuning->failed = (struct gm_kernel_set){};
 }
 
 static enum gm_status open_device_test(struct gm_gpu_report *report, struct gm_device *device,
@@ -72,7 +72,8 @@ static enum gm_status open_device_test(struct gm_gpu_report *report, struct gm_d
     if (!device->profiles[GM_PROFILE_EXACT] || device->native != device->cores ||
         strstr(device->reason, gm_profile_name(GM_PROFILE_INT8)) != NULL ||
         (device->fast_apart && !device->profiles[GM_PROFILE_FAST]) ||
-        (device->has_warpgroups && device->warpgroups == GM_WARPGROUPS_NEVER))
+        (device->tuning != NULL &&
+         memchr(&device->tuning->failed, true, sizeof device->tuning->failed) != NULL))
         gm_gpu_report_fail(report, "%s", device->reason);
     (void)json_object_update_new(
         report->entry,

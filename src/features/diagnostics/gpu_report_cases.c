@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "backends/common/kernel.h"
 #include "backends/common/selftest/selftest.h"
 #include "features/diagnostics/gpu_report_state.h"
 #include "foundations/base/mem.h"
@@ -29,8 +30,7 @@ struct pass {
     uint32_t part_set;
     uint32_t compute_units; /* The count to pretend, or 0 for the device's real one. */
     const char *level;
-    /* Whether to use wgmma, if the pass overrides `compute_units`. */
-    enum gm_warpgroups warpgroups;
+    enum gm_kernel preferred;
 };
 
 /* The configurations that real jobs use come first, in case the time runs out. */
@@ -38,13 +38,12 @@ static const struct pass PASSES[] = {
     {.name = "", .profile = GM_PROFILE_EXACT},
     {.name = "", .profile = NATIVE},
     {.name = "", .profile = GM_PROFILE_INT8},
-    {", large tiles", GM_PROFILE_INT8, PRODUCTS, ONE_UNIT, NULL, GM_WARPGROUPS_NEVER},
+    {", large tiles", GM_PROFILE_INT8, PRODUCTS, ONE_UNIT, NULL, 0},
     {.name = "", .profile = GM_PROFILE_INT8_2, .part_set = GOLDEN | OPERATIONS},
-    {", large tiles", GM_PROFILE_INT8_2, OPERATIONS, ONE_UNIT, NULL, GM_WARPGROUPS_NEVER},
-    {", large tiles", NATIVE, PRODUCTS, ONE_UNIT, NULL, GM_WARPGROUPS_NEVER},
-    {", large tiles", GM_PROFILE_EXACT, PRODUCTS, ONE_UNIT, NULL, GM_WARPGROUPS_NEVER},
-    {", small tiles", GM_PROFILE_EXACT, PRODUCTS, MANY_UNITS, NULL, GM_WARPGROUPS_NEVER},
-    {", wgmma", NATIVE, PRODUCTS, ONE_UNIT, NULL, GM_WARPGROUPS_ALWAYS},
+    {", large tiles", GM_PROFILE_INT8_2, OPERATIONS, ONE_UNIT, NULL, 0},
+    {", large tiles", GM_PROFILE_EXACT, PRODUCTS, ONE_UNIT, NULL, 0},
+    {", small tiles", GM_PROFILE_EXACT, PRODUCTS, MANY_UNITS, NULL, 0},
+    {.name = NULL}, /* stands for the passes of rivals_run */
     {.name = "", .profile = GM_PROFILE_FAST},
     {", --level plain", GM_PROFILE_EXACT, GOLDEN | ROOTS | DECODING, 0, "plain", 0},
     {", --level plain", GM_PROFILE_INT8, GOLDEN, 0, "plain", 0},
@@ -99,8 +98,7 @@ static enum gm_profile profile_of(const struct pass *pass, const struct gm_devic
 static bool pass_applies(const struct pass *pass, const struct gm_device *device)
 {
     if (pass->profile == NATIVE)
-        return gm_profile_is_tensor(device->cores) &&
-               (pass->warpgroups != GM_WARPGROUPS_ALWAYS || device->has_warpgroups);
+        return gm_profile_is_tensor(device->cores);
     return device->profiles[gm_profile_offer(profile_of(pass, device))] &&
            (pass->part_set == 0 || device->kernel_at != NULL);
 }
@@ -143,10 +141,25 @@ static enum gm_status test_pass_run(struct run *run, const struct pass *pass, st
         return GM_OK;
     }
     device->profiles[GM_PROFILE_EXACT] = true;
-    device->warpgroups = pass->warpgroups;
+    device->tuning->preferred = pass->preferred;
     const enum gm_status status = suite_run(run, pass, device, err);
     device->ops->close(device);
     return status;
+}
+
+/* Gives all products to each bf16 kernel that competes with others for them. */
+static enum gm_status rivals_run(struct run *run, struct gm_device *device, struct gm_error *err)
+{
+    for (enum gm_kernel kernel = GM_KERNEL_TENSOR_FIRST;
+         kernel < GM_KERNEL_TENSOR_END && device->tuning != NULL && !run->lost; kernel++) {
+        const struct gm_tuning tuning = gm_device_tuning(device);
+        char name[64];
+        (void)snprintf(name, sizeof name, ", %s", gm_kernel_name(kernel));
+        if (gm_kernel_row(kernel)->profiles == GM_FOR_BF16 && gm_kernel_has_rival(kernel, &tuning))
+            GM_TRY(test_pass_run(
+                run, &(struct pass){name, NATIVE, PRODUCTS, ONE_UNIT, NULL, kernel}, device, err));
+    }
+    return GM_OK;
 }
 
 /* Runs the start-up test, which has the only test case for some kernels. */
@@ -173,8 +186,11 @@ static enum gm_status passes_run(struct run *run, struct gm_device *device, stru
     if (run->report->options->suite.only == NULL)
         startup_selftest_run(run, device);
     for (size_t i = 0; i < sizeof PASSES / sizeof *PASSES && !run->lost; i++) {
-        const enum gm_status status =
-            pass_applies(&PASSES[i], device) ? test_pass_run(run, &PASSES[i], device, err) : GM_OK;
+        const struct pass *pass = &PASSES[i];
+        const enum gm_status status = pass->name == NULL ? rivals_run(run, device, err)
+                                      : pass_applies(pass, device)
+                                          ? test_pass_run(run, pass, device, err)
+                                          : GM_OK;
         if (status == GM_CANCELLED && !atomic_load(run->report->options->stop)) {
             gm_gpu_report_fail(run->report, "the time ran out in %s; --full has no limit",
                                run->setting);

@@ -258,7 +258,7 @@ enum gm_status gm_draft_shrink(struct gm_draft *draft, const struct gm_draft_tar
         .job = json_deep_copy(draft->job),
         .shards_unit = shards_open ? (uint32_t)(replicas > 0 ? replicas : gm_u64_max(cards, 1)) : 0,
         .quantizes = base != NULL && !gm_model_is_quantized(base) && job->from == NULL &&
-                     !draft->is_tuned && gm_profile_is_exact(job->profile)};
+                     !draft->is_tuned && gm_job_keeps_types(job)};
     const enum gm_status status = f.job != NULL
                                       ? change_choose(&f, fit, err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");

@@ -191,7 +191,7 @@ enum gm_status gm_origin_match(struct gm_call *call, const struct gm_hash *recip
     enum gm_status status = source_recipe_check(call, &source, recipe, origin, &(bool){0}, err);
     /* A broker keeps no job file, so only the recipe can show which rules the job had. */
     while (status != GM_OK && status != GM_CANCELLED && gm_job_source_step_back(&source)) {
-        if (source.rules.version == 0)
+        if (source.rules.version != 1)
             status = earlier_source_match(call, source, recipe, origin, err);
         else if (earlier_source_match(call, source, recipe, origin, NULL) == GM_OK)
             return GM_OK;

@@ -11,8 +11,10 @@
 
 enum { SHAPES = 3, ROWS_PRINTED = 24, LABEL_CHARS = 96, LINE_CHARS = 320 };
 
-/* An operation on these shapes: of its first two operands and its first result. */
+/* An operation on these shapes: of its first two operands and its first result. Or a GPU's kernel.
+ */
 struct gm_profile_kind {
+    const char *kernel; /* a static name, or NULL for an operation */
     enum gm_op op;
     uint32_t shape_count;
     struct gm_tensor_desc shapes[SHAPES];
@@ -52,7 +54,7 @@ static struct gm_profile_kind kind_of(const struct gm_program *program, uint32_t
 
 static bool kind_equal(const struct gm_profile_kind *a, const struct gm_profile_kind *b)
 {
-    bool equal = a->op == b->op && a->shape_count == b->shape_count;
+    bool equal = a->kernel == b->kernel && a->op == b->op && a->shape_count == b->shape_count;
     for (uint32_t i = 0; equal && i < a->shape_count; i++)
         equal = gm_tensor_desc_equal(&a->shapes[i], &b->shapes[i]);
     return equal;
@@ -98,11 +100,24 @@ static void operation_add(void *ctx, const struct gm_program *program, uint32_t 
         start_ns, duration_ns < UINT32_MAX ? (uint32_t)duration_ns : UINT32_MAX, (uint32_t)index};
 }
 
+static void kernel_add(void *ctx, const char *name, uint64_t start_ns, uint64_t end_ns)
+{
+    struct gm_profiler *profiler = ctx;
+    size_t index;
+    if (!kind_find(profiler, &(struct gm_profile_kind){.kernel = name}, &index)) {
+        profiler->partial = true;
+        return;
+    }
+    profiler->kinds[index].count++;
+    profiler->kinds[index].time_ns += end_ns - start_ns;
+}
+
 enum gm_status gm_profiler_init(struct gm_profiler *profiler, const char *path,
                                 struct gm_error *err)
 {
-    *profiler = (struct gm_profiler){.watch = {.ctx = profiler, .operation = operation_add},
-                                     .start_ns = gm_clock_monotonic_ns()};
+    *profiler = (struct gm_profiler){
+        .watch = {.ctx = profiler, .operation = operation_add, .kernel = kernel_add},
+        .start_ns = gm_clock_monotonic_ns()};
     if (path == NULL)
         return GM_OK;
     GM_TRY(gm_file_writer_open(&profiler->file, path, 0644, err));
@@ -117,8 +132,9 @@ enum gm_status gm_profiler_init(struct gm_profiler *profiler, const char *path,
 enum gm_status gm_profiler_init_beside(struct gm_profiler *profiler,
                                        const struct gm_profiler *first, struct gm_error *err)
 {
-    *profiler = (struct gm_profiler){.watch = {.ctx = profiler, .operation = operation_add},
-                                     .start_ns = first->start_ns};
+    *profiler = (struct gm_profiler){
+        .watch = {.ctx = profiler, .operation = operation_add, .kernel = kernel_add},
+        .start_ns = first->start_ns};
     if (first->events == NULL)
         return GM_OK;
     profiler->events = gm_mem_new(GM_PROFILER_EVENTS, sizeof *profiler->events);
@@ -150,11 +166,13 @@ static const char *label_of(const struct gm_profile_kind *kind, char out[LABEL_C
     return out;
 }
 
+/* Operations come before kernels. */
 static int by_time(const void *a, const void *b)
 {
-    uint64_t left = (*(const struct gm_profile_kind *const *)a)->time_ns;
-    uint64_t right = (*(const struct gm_profile_kind *const *)b)->time_ns;
-    return (left < right) - (left > right);
+    const struct gm_profile_kind *left = *(const struct gm_profile_kind *const *)a;
+    const struct gm_profile_kind *right = *(const struct gm_profile_kind *const *)b;
+    const int order = (left->kernel != NULL) - (right->kernel != NULL);
+    return order != 0 ? order : (left->time_ns < right->time_ns) - (left->time_ns > right->time_ns);
 }
 
 static void GM_PRINTF(2, 3) put(struct gm_buf *out, const char *format, ...)
@@ -200,25 +218,47 @@ static void kinds_print(struct gm_buf *out, const struct gm_profile_kind **sorte
     }
 }
 
+/* The shares are those of all kernels' time, which leaves out the waiting for each. */
+static void kernels_print(struct gm_buf *out, const struct gm_profile_kind **sorted, size_t count,
+                          uint32_t steps)
+{
+    double all_ns = 1, all_count = 0;
+    if (count == 0)
+        return;
+    for (size_t i = 0; i < count; i++)
+        all_ns += (double)sorted[i]->time_ns, all_count += (double)sorted[i]->count;
+    put(out, "\n   ms/step     %%   calls  kernel\n");
+    for (size_t i = 0; i < count; i++) {
+        row_print(out, sorted[i]->kernel, (double)sorted[i]->count, (double)sorted[i]->time_ns,
+                  steps, all_ns);
+        put(out, "\n");
+    }
+    row_print(out, "all kernels", all_count, all_ns, steps, all_ns);
+    put(out, "\n");
+}
+
 void gm_profiler_print(const struct gm_profiler *profiler, uint64_t elapsed_ns, uint32_t steps,
                        struct gm_buf *out)
 {
     const struct gm_profile_kind **sorted =
         gm_mem_new(profiler->kind_count, sizeof(struct gm_profile_kind *));
     uint64_t inside_ns = 0;
+    size_t operations = 0;
     if (sorted == NULL || steps == 0 || elapsed_ns == 0) {
         gm_mem_free(sorted);
         return;
     }
     for (size_t i = 0; i < profiler->kind_count; i++) {
         sorted[i] = &profiler->kinds[i];
-        inside_ns += sorted[i]->time_ns;
+        operations += sorted[i]->kernel == NULL;
+        inside_ns += sorted[i]->kernel == NULL ? sorted[i]->time_ns : 0;
     }
     qsort(sorted, profiler->kind_count, sizeof(struct gm_profile_kind *), by_time);
-    kinds_print(out, sorted, profiler->kind_count, elapsed_ns, steps);
+    kinds_print(out, sorted, operations, elapsed_ns, steps);
     row_print(out, "between operations", 0, (double)(elapsed_ns - inside_ns), steps,
               (double)elapsed_ns);
     put(out, "\n");
+    kernels_print(out, sorted + operations, profiler->kind_count - operations, steps);
     if (profiler->partial)
         put(out, "some operations are missing: there was no memory to count them\n");
     gm_mem_free(sorted);

@@ -149,15 +149,18 @@ static void routers_find(struct gm_program *program)
     }
 }
 
+bool gm_node_rounds(const struct gm_node *node, const struct gm_tensor_desc *values)
+{
+    return gm_op_multiplies(node->op) && !gm_node_is_depthwise(node, values);
+}
+
 void gm_program_profile_set(struct gm_program *program, enum gm_profile profile)
 {
     program->profile = gm_profile_is_exact(profile) ? profile : GM_PROFILE_EXACT;
     routers_find(program);
     for (uint32_t n = 0; n < program->node_count; n++) {
         struct gm_node *node = &program->nodes[n];
-        const bool rounds =
-            gm_op_multiplies(node->op) && !gm_node_is_depthwise(node, program->values);
-        node->tc = rounds ? gm_profile_tc(program->profile) : 0;
+        node->tc = gm_node_rounds(node, program->values) ? gm_profile_tc(program->profile) : 0;
         node->int8 = is_int8(program, node);
     }
 }

@@ -101,6 +101,8 @@ const struct gm_node *gm_program_writer(const struct gm_program *program, gm_val
 /* Whether int8/2 takes the node's result for weights, if its operand `from` is an input. A kernel
    of one pixel becomes a matrix in this way. A reshape that keeps the rank hides a constant. */
 bool gm_node_reshapes_weights(const struct gm_node *node, const struct gm_tensor_desc *from);
+/* Whether a tensor profile gives the node a `tc`. */
+bool gm_node_rounds(const struct gm_node *node, const struct gm_tensor_desc *values);
 /* Whether the node is a product that can be `int8`. */
 bool gm_node_takes_int8(const struct gm_node *node);
 /* Whether an `int8` node has segments of 1,024 terms, as a weight's gradient does, and not of 1,024

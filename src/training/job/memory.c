@@ -1,9 +1,8 @@
 #include "training/job/memory.h"
 
+#include "backends/common/steps.h"
 #include "foundations/base/mem.h"
-#include "foundations/tensors/ops/node_window.h"
 #include "foundations/tensors/plan_derive.h"
-#include "kernels/num/int8.h"
 
 enum {
     /* Larger programs get no memory plan, because anyone can submit a job and the broker serves
@@ -14,10 +13,7 @@ enum {
     OVERHEAD_BYTES = 2 << 20,
     OVERHEAD_PART = 32,
     VALUE_OVERHEAD_BYTES = 256,
-    /* A GPU computes a large matmul in slices with this much scratch memory, or a quarter of it if
-       the program was rewritten to fit (backends/common/steps.c). */
-    SLICE_BYTES = 256 << 20,
-    SLICE_COLUMNS_MIN = 128,
+    UNITS_MAX = 512, /* No GPU has more compute units. */
 };
 
 enum gm_status gm_task_memory_estimate_plain(const struct gm_program *program,
@@ -51,101 +47,28 @@ static uint64_t tables_bytes(const struct gm_program *program)
     return OVERHEAD_BYTES + (uint64_t)program->value_count * VALUE_OVERHEAD_BYTES;
 }
 
-/* Returns the scratch memory for converting a matmul's weights `b` to f32. Large weights are
-   converted in slices, which also hold their part of the result `y`. */
-static uint64_t f32_conversion_bytes(const struct gm_tensor_desc *b, const struct gm_tensor_desc *y,
-                                     uint64_t slice_bytes)
+/* Returns the most scratch memory that these GPUs' own lowering takes: one that emulates a tensor
+   profile, and one for each layout that a matmul may want. More compute units split more sums. */
+static uint64_t scratch_bytes(const struct gm_plan *plan, enum gm_profile profile)
 {
-    const uint64_t weights = gm_tensor_count(b), terms = weights / gm_tensor_cols(y);
-    const uint64_t columns = gm_u64_max(slice_bytes / 4 / terms, SLICE_COLUMNS_MIN);
-    if (b->dtype == GM_DTYPE_F32)
-        return 0;
-    return 4 * weights <= slice_bytes ? 4 * weights : 4 * columns * (terms + gm_tensor_rows(y));
-}
-
-/* Returns the scratch memory of an int8 matmul: the quantized left operand, and one of at most
-   nine quantized slices of the right one. A GPU may keep each short segment's sums, and a CPU the
-   running totals of long ones. */
-static uint64_t int8_scratch_bytes(uint64_t m, uint64_t n, uint64_t terms, bool short_segments,
-                                   uint64_t slice_bytes)
-{
-    const uint64_t blocks = gm_u64_divide_up(terms, GM_INT8_BLOCK);
-    const uint64_t line_bytes = 4 * gm_int8_scales_at(1, blocks, blocks);
-    const uint64_t columns = gm_u64_max(slice_bytes / line_bytes, n / 9) + SLICE_COLUMNS_MIN;
-    const uint64_t segments = gm_u64_divide_up(terms, GM_DOT_SEGMENT);
-    const bool may_split = segments > 1 && m * n <= GM_INT8_SPLIT_RESULTS_MAX;
-    return (m + gm_u64_min(columns, n)) * line_bytes +
-           (short_segments ? gm_u64_min(may_split ? 4 * m * n * segments : 0, slice_bytes)
-                           : (blocks > GM_DOT_SEGMENT ? 4 * m * n : 0));
-}
-
-/* Returns the GPU scratch memory of a convolution with the channels last. In int8 it has the
-   quantized image and weights, and two words for each block of a window. */
-static uint64_t convolution_bytes(const struct gm_tensor_desc *values, const struct gm_node *node,
-                                  uint64_t slice_bytes)
-{
-    const struct gm_tensor_desc *a = &values[node->inputs[0]], *b = &values[node->inputs[1]];
-    const struct gm_tensor_desc *y = &values[node->output_first];
-    if (node->op == GM_OP_CONV_GRAD_W && node->int8)
-        return int8_scratch_bytes(y->dims[0], gm_tensor_count(y) / y->dims[0], gm_tensor_rows(b),
-                                  true, slice_bytes);
-    if (node->op == GM_OP_CONV_GRAD_W)
-        return gm_u64_divide_up(gm_tensor_rows(b), GM_DOT_SEGMENT) * gm_tensor_size_bytes(y);
-    const uint64_t blocks = node->int8 ? gm_u64_divide_up(gm_tensor_cols(a), GM_INT8_BLOCK) : 0;
-    const uint64_t taps = b->dims[2] * b->dims[3];
-    return 4 * gm_int8_scales_at(gm_tensor_rows(a) + taps * gm_tensor_cols(y), blocks, blocks) +
-           8 * gm_tensor_rows(y) * taps * blocks;
-}
-
-/* Returns the GPU scratch memory of a matmul, which holds partial sums, weights converted to f32,
-   and bf16 operands for tensor cores. For some tensor cores the weights are converted to f32 first.
-   Others get the whole matrix in bf16, if it is at most twice the size of a slice. */
-static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct gm_node *matmul,
-                              uint64_t slice_bytes)
-{
-    const struct gm_tensor_desc *b = &values[matmul->inputs[1]], *y = &values[matmul->output_first];
-    const uint64_t weights = gm_tensor_count(b);
-    const uint64_t cuts = (weights / gm_tensor_cols(y) - 1) / GM_DOT_SEGMENT;
-    const uint64_t sums_bytes = cuts == 0 ? 0 : (cuts + 1) * gm_tensor_size_bytes(y);
-    if (matmul->int8)
-        return int8_scratch_bytes(gm_tensor_rows(y), gm_tensor_cols(y), weights / gm_tensor_cols(y),
-                                  gm_node_has_short_segments(matmul), slice_bytes);
-    uint64_t bytes = f32_conversion_bytes(b, y, slice_bytes);
-    if (matmul->tc != 0) {
-        const bool whole =
-            b->dtype == GM_DTYPE_F32 || (b->dtype != GM_DTYPE_BF16 && weights <= slice_bytes);
-        bytes = gm_u64_max(bytes + bytes / 2, whole ? 2 * weights : 0) +
-                2 * gm_tensor_count(&values[matmul->inputs[0]]);
+    const uint32_t rounds = profile == GM_PROFILE_FAST ? gm_profile_tc(GM_PROFILE_TENSOR25) : 0;
+    struct gm_tuning tuning = {.kind = GM_TUNING_GPU, .compute_units = UNITS_MAX};
+    uint64_t most = gm_steps_scratch_bytes(plan, &tuning);
+    tuning.rounds = rounds;
+    tuning.tensor = rounds != 0 ? rounds : gm_profile_tc(plan->program->profile);
+    for (enum gm_kernel kernel = 0; tuning.tensor != 0 && kernel < GM_KERNEL_TENSOR_END; kernel++) {
+        const struct gm_kernel_row *row = gm_kernel_row(kernel);
+        tuning.preferred = kernel;
+        tuning.architecture = row->only;
+        if (row->role == GM_ROLE_MATMUL)
+            most = gm_u64_max(most, gm_steps_scratch_bytes(plan, &tuning));
     }
-    return bytes + gm_u64_min(sums_bytes, slice_bytes);
+    return most;
 }
 
-/* Returns the scratch memory of a mixture-of-experts matmul: a checked and a sorted copy of the
-   expert indices, and under int8 the quantized input. */
-static uint64_t experts_bytes(const struct gm_tensor_desc *values, const struct gm_node *node)
+static uint64_t plan_bytes_with_scratch(const struct gm_plan *plan, enum gm_profile profile)
 {
-    const struct gm_tensor_desc *a = &values[node->inputs[0]];
-    const uint64_t blocks = node->int8 ? (gm_tensor_cols(a) - 1) / GM_INT8_BLOCK + 1 : 0;
-    return 2 * gm_tensor_size_bytes(&values[node->inputs[2]]) + 4 * GM_EXPERTS_MAX +
-           4 * gm_int8_scales_at(gm_tensor_rows(a), blocks, blocks);
-}
-
-static uint64_t plan_bytes_with_scratch(const struct gm_plan *plan)
-{
-    const struct gm_program *program = plan->program;
-    const uint64_t slice_bytes = program == plan->task ? SLICE_BYTES : SLICE_BYTES / 4;
-    uint64_t most = 0;
-    for (uint32_t n = 0; n < program->node_count; n++) {
-        if (program->nodes[n].op == GM_OP_MATMUL)
-            most =
-                gm_u64_max(most, scratch_bytes(program->values, &program->nodes[n], slice_bytes));
-        if (gm_op_convolves(program->nodes[n].op))
-            most = gm_u64_max(most,
-                              convolution_bytes(program->values, &program->nodes[n], slice_bytes));
-        if (program->nodes[n].op == GM_OP_EXPERT_MATMUL)
-            most = gm_u64_max(most, experts_bytes(program->values, &program->nodes[n]));
-    }
-    return gm_plan_device_bytes(plan) + most + tables_bytes(program);
+    return gm_plan_device_bytes(plan) + scratch_bytes(plan, profile) + tables_bytes(plan->program);
 }
 
 static uint64_t plan_bytes_with_overhead(const struct gm_plan *plan)
@@ -171,13 +94,14 @@ enum gm_status gm_task_memory_estimate_least(const struct gm_program *program,
         !is_small_enough_to_plan(program))
         return GM_OK;
     GM_TRY(gm_plan_least(program, trace, 0, &plan, err));
-    const uint64_t gpu_bytes = plan_bytes_with_scratch(plan);
+    const uint64_t gpu_bytes = plan_bytes_with_scratch(plan, profile);
     memory->least_bytes = gm_u64_max(
         gm_u64_min(memory->plain_bytes + tables_bytes(program), plan_bytes_with_overhead(plan)),
         gpu_bytes);
     gm_plan_free(plan);
     GM_TRY(gm_plan_least(program, trace, UINT64_MAX, &plan, err));
-    uint64_t bytes = gm_u64_max(plan_bytes_with_overhead(plan), plan_bytes_with_scratch(plan));
+    uint64_t bytes =
+        gm_u64_max(plan_bytes_with_overhead(plan), plan_bytes_with_scratch(plan, profile));
     memory->host_bytes = plan->host_bytes;
     for (gm_value v = 0; v < plan->program->value_count; v++) {
         if (plan->values[v].host)
@@ -188,8 +112,8 @@ enum gm_status gm_task_memory_estimate_least(const struct gm_program *program,
     /* Plan again with just the host memory found above. A worker may have no more than that, and
        the planner's choices depend on its limit. */
     GM_TRY(gm_plan_least(program, trace, memory->host_bytes, &plan, err));
-    bytes = gm_u64_max(bytes,
-                       gm_u64_max(plan_bytes_with_overhead(plan), plan_bytes_with_scratch(plan)));
+    bytes = gm_u64_max(
+        bytes, gm_u64_max(plan_bytes_with_overhead(plan), plan_bytes_with_scratch(plan, profile)));
     /* Keep the figure high enough for a worker with less host memory, for which
        gm_task_memory_needed adds the shortfall to it. */
     bytes = gm_u64_max(bytes, gpu_bytes - gm_u64_min(gpu_bytes, memory->host_bytes));

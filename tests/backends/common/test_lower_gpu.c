@@ -92,7 +92,7 @@ static enum gm_kernel kernel_on_hopper(uint64_t m, uint64_t n, uint64_t k)
     struct lowering l = product(m, n, k);
     struct gm_tuning tuning = GPU;
     tuning.tensor = gm_profile_tc(GM_PROFILE_TENSOR25);
-    tuning.warpgroups = GM_WARPGROUPS_WHERE_FASTER;
+    tuning.architecture = 90;
     gm_program_profile_set(l.program, GM_PROFILE_TENSOR25);
     gm_lower_tuned(&tuning, &l.program->nodes[0], l.program->values, &l.lowered);
     gm_program_free(l.program);

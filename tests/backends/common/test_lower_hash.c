@@ -125,8 +125,8 @@ static struct span scratch_of(const struct gm_steps *steps, bool aside)
     for (uint32_t i = 0; i < steps->count; i++) {
         const struct gm_step *step = &steps->steps[i];
         for (uint32_t a = 0; step->aside == aside && a < step->arg_count; a++) {
-            const struct gm_step_arg *arg = &steps->args[step->arg_first + a];
-            if (arg->kind != GM_STEP_SCRATCH)
+            const struct gm_launch_arg *arg = &steps->args[step->arg_first + a];
+            if (arg->kind != GM_ARG_SCRATCH)
                 continue;
             span.count++;
             span.first = arg->number < span.first ? arg->number : span.first;
@@ -156,7 +156,7 @@ Test(lower_hash, roots_of_what_stays_may_be_taken_aside_and_share_no_memory_with
         struct gm_steps steps;
         struct gm_error err = {0};
         cr_assert_eq(gm_plan_new(program, cases[i].trace, &plan, &err), GM_OK, "%s", err.text);
-        cr_assert_eq(gm_steps_init(&steps, plan, &GPU, false, &err), GM_OK, "%s", err.text);
+        cr_assert_eq(gm_steps_init(&steps, plan, &GPU, &err), GM_OK, "%s", err.text);
         cr_assert_eq(asides_of(&steps), cases[i].asides);
         cr_assert_eq(steps.roots_bytes, 32 * plan->record_count);
         struct span aside = scratch_of(&steps, true);

@@ -25,7 +25,7 @@ static void plan_fits_expect(const struct shape *shape, uint64_t host_bytes, uin
         struct gm_steps steps;
         gm_program_profile_set(program, PROFILES[i % KINDS]);
         cr_assert_eq(gm_plan_least(program, GM_TRACE_ROOTS, host_bytes, &plan, NULL), GM_OK);
-        cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
+        cr_assert_eq(gm_steps_init(&steps, plan, &tuning, NULL), GM_OK);
         cr_assert_leq(gm_plan_device_bytes(plan) + steps.scratch_bytes + steps.roots_bytes,
                       device_bytes, "case %d", i);
         cr_assert_eq(steps.transfer_count > 0, host_bytes > 0);
@@ -80,9 +80,9 @@ Test(scratch, a_gpu_can_run_a_task_in_the_memory_that_the_broker_asks_for)
             const uint64_t host_bytes = memory.host_bytes * third / 3;
             struct gm_plan *plan = NULL;
             struct gm_steps steps;
-            tuning.warpgroups = third % 2 == 0 ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER;
+            tuning.architecture = third % 2 == 0 ? 90 : 89;
             cr_assert_eq(gm_plan_least(program, GM_TRACE_ROOTS, host_bytes, &plan, NULL), GM_OK);
-            cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
+            cr_assert_eq(gm_steps_init(&steps, plan, &tuning, NULL), GM_OK);
             cr_expect_leq(gm_plan_device_bytes(plan) + steps.scratch_bytes + steps.roots_bytes,
                           gm_task_memory_needed(&memory, host_bytes), "shape %zu", i);
             gm_steps_fini(&steps);
@@ -129,7 +129,7 @@ Test(scratch, the_broker_counts_the_scratch_memory_of_convolutions)
         cr_assert_eq(gm_task_memory_estimate_least(program, PROFILES[i % KINDS], &memory, NULL),
                      GM_OK);
         cr_assert_eq(gm_plan_least(program, GM_TRACE_ROOTS, 0, &plan, NULL), GM_OK);
-        cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
+        cr_assert_eq(gm_steps_init(&steps, plan, &tuning, NULL), GM_OK);
         cr_expect_leq(gm_plan_device_bytes(plan) + steps.scratch_bytes + steps.roots_bytes,
                       gm_task_memory_needed(&memory, 0), "case %zu", i);
         gm_steps_fini(&steps);

@@ -78,10 +78,8 @@ gm_cuda_test(NAME test_cuda_offload SOURCES test_offload.c ../common/offload.c i
   DEPENDS gm_cuda gm_registry gm_conformance)
 gm_cuda_test(NAME test_cuda_trace SOURCES test_trace.c image_fake.c kit.c
   DEPENDS gm_cuda gm_registry gm_conformance)
-gm_cuda_test(NAME test_cuda_fast SOURCES test_fast.c image_fake.c kit.c
-  DEPENDS gm_cuda gm_registry gm_conformance)
-gm_cuda_test(NAME test_cuda_halves SOURCES test_halves.c image_fake.c kit.c
-  DEPENDS gm_cuda gm_registry gm_conformance)
+gm_cuda_test(NAME test_cuda_fast SOURCES test_fast.c ../common/shapes.c image_fake.c kit.c
+  DEPENDS gm_cuda gm_registry gm_conformance gm_model)
 if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers do not see
   gm_cuda_test(NAME test_cuda_tensor SOURCES test_tensor.c image_fake.c kit.c
     DEPENDS gm_cuda gm_registry gm_conformance)
@@ -126,6 +124,9 @@ if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers d
   gm_cuda_test(NAME test_cuda_answer_rerun
     SOURCES ../../verification/proof/test_answer_rerun.c ../common/shapes.c image_fake.c
     DEPENDS gm_proof_scene gm_executor gm_model gm_cuda)
+endif()
+if(GM_BENCH AND NOT GM_SANITIZE)
+  gm_script_test(NAME cuda_tuner SCRIPT tuner.sh ARGS $<TARGET_FILE:bench_tune> ${GM_FAKE_CUDA_FOLDER} LABELS all)
 endif()
 gm_script_test(NAME cuda_shared_memory SCRIPT shared_memory.sh ARGS $<TARGET_FILE:fake_cuda> LABELS ci_once)
 # What every backend is held to, on this one.

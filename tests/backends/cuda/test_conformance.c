@@ -88,13 +88,12 @@ Test(cuda_conformance, traces_are_exact_in_any_order_of_streams)
 }
 
 /* Single operations are test_tensor.c's. */
-static void expect_native(const char *capability, enum gm_profile profile,
-                          enum gm_warpgroups warpgroups)
+static void expect_native(const char *capability, enum gm_profile profile, enum gm_kernel preferred)
 {
     setenv("GM_FAKE_CUDA_CAPABILITY", capability, 1);
     struct gm_device *device = cuda_open(NULL);
     cr_assert_eq(device->native, profile);
-    device->warpgroups = warpgroups;
+    device->tuning->preferred = preferred;
     device_passes(device, profile,
                   1u << GM_CONFORMANCE_GOLDEN | 1u << GM_CONFORMANCE_PROGRAMS |
                       1u << GM_CONFORMANCE_TRAINING,
@@ -103,12 +102,12 @@ static void expect_native(const char *capability, enum gm_profile profile,
 
 Test(cuda_conformance, programs_and_training_are_exact_on_amperes_tensor_cores)
 {
-    expect_native("80", GM_PROFILE_TENSOR24, GM_WARPGROUPS_NEVER);
+    expect_native("80", GM_PROFILE_TENSOR24, 0);
 }
 
 Test(cuda_conformance, programs_and_training_are_exact_on_hoppers_tensor_cores)
 {
-    expect_native("90", GM_PROFILE_TENSOR25, GM_WARPGROUPS_ALWAYS);
+    expect_native("90", GM_PROFILE_TENSOR25, GM_KERNEL_tensor_matmul_warpgroups);
 }
 
 Test(cuda_conformance, products_by_the_library_are_inside_the_bounds)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../common/shapes.h"
 #include "backends/cuda/fast.h"
 #include "backends/cuda/fast_device.h"
 #include "foundations/base/mem.h"
@@ -34,9 +35,10 @@ static struct gm_program *program_of(const struct product *p)
                       operand(builder, p, "b", p->k, p->n, p->trans_b)};
     in[2] = gm_builder_input(builder, GM_SOURCE_TENSOR, "bias",
                              gm_tensor_desc_make(GM_DTYPE_F32, 1, &p->n));
-    gm_builder_output(
-        builder, "y",
-        gm_builder_node(builder, GM_OP_MATMUL, p->batched ? 2 : 3, in, attrs, 0, NULL));
+    /* The product goes to the arena, as in a model, where the ways to it are timed. */
+    const gm_value y =
+        gm_builder_node(builder, GM_OP_MATMUL, p->batched ? 2 : 3, in, attrs, 0, NULL);
+    gm_builder_output(builder, "y", gm_builder_node(builder, GM_OP_COPY, 1, &y, NULL, 0, NULL));
     struct gm_program *program = NULL;
     struct gm_error err = {0};
     cr_assert_eq(gm_builder_finish(builder, &program, &err), GM_OK, "%s", err.text);
@@ -119,17 +121,12 @@ Test(cuda_fast, products_of_every_kind_go_to_the_library)
     device->ops->close(device);
 }
 
-Test(cuda_fast, the_library_adds_the_bias_where_it_can)
+Test(cuda_fast, the_library_adds_the_bias)
 {
-    const struct product p = {false, false, false, 1, 9, 50, 13};
     struct gm_device *device = cuda_open(NULL);
-    uint64_t before = cuda_counter("kernels");
-    check(device, &p);
-    uint64_t kernels = cuda_counter("kernels") - before;
-    setenv("GM_FAKE_CUBLASLT_NO_BIAS", "1", 1);
-    check(device, &p);
-    cr_assert_eq(cuda_counter("kernels") - before, 2 * kernels + 1);
-    cr_assert_eq(cuda_counter("products"), 2);
+    const uint64_t before = cuda_counter("kernels");
+    check(device, &(struct product){false, false, false, 1, 9, 50, 13});
+    cr_assert_eq(cuda_counter("kernels") - before, 2 + 1 + 1); /* operands, copy, finite */
     device->ops->close(device);
 }
 
@@ -160,7 +157,7 @@ Test(cuda_fast, without_the_librarys_help_the_exact_kernels_serve)
     device = cuda_open(NULL);
     check(device, &p);
     cr_assert_eq(cuda_counter("products"), 0);
-    cr_assert_not_null(strstr(device->reason, "fast/1 on tensor cores: no libcublasLt.so.13"));
+    cr_assert_not_null(strstr(device->reason, "fast/1: no libcublasLt.so.13"));
     device->ops->close(device);
 }
 
@@ -175,9 +172,9 @@ Test(cuda_fast, an_older_library_serves_where_the_newest_does_not_start)
     device->ops->close(device);
 }
 
-/* y = (a . b) . b + a . (a . b) reads two inputs twice each: two copies are made, in each run anew.
-   What lies between products is in bf16 from the start. */
-Test(cuda_fast, a_value_is_converted_once_in_a_run)
+/* In y = (a . b) . b + a . (a . b), two products share one copy of a . b, and the library does the
+   addition. Inputs are packed in each run anew. */
+Test(cuda_fast, the_fuser_serves_the_librarys_products_too)
 {
     enum { N = 16 };
     const uint64_t dims[] = {N, N};
@@ -190,7 +187,7 @@ Test(cuda_fast, a_value_is_converted_once_in_a_run)
     gm_value abb = gm_builder_node(builder, GM_OP_MATMUL, 2, (gm_value[]){ab, b}, attrs, 0, NULL);
     gm_value aab = gm_builder_node(builder, GM_OP_MATMUL, 2, (gm_value[]){a, ab}, attrs, 0, NULL);
     gm_value sum = gm_builder_node(builder, GM_OP_ADD, 2, (gm_value[]){abb, aab}, NULL, 0, NULL);
-    gm_builder_output(builder, "y", sum);
+    gm_builder_output(builder, "y", gm_builder_node(builder, GM_OP_RELU, 1, &sum, NULL, 0, NULL));
     struct gm_program *program = NULL;
     struct gm_exec *exec = NULL;
     struct gm_error err = {0};
@@ -211,7 +208,7 @@ Test(cuda_fast, a_value_is_converted_once_in_a_run)
         cr_assert_eq(device->ops->write(in[1], 0, x, sizeof x, &err), GM_OK);
         uint64_t kernels = cuda_counter("kernels");
         cr_assert_eq(gm_exec_run(exec, &args, in, out, NULL, &err), GM_OK, "%s", err.text);
-        cr_assert_eq(cuda_counter("kernels") - kernels, 2 + 1 + 1); /* copies, sum, finite */
+        cr_assert_eq(cuda_counter("kernels") - kernels, 5 + 1 + 1); /* copies, relu, finite */
         cr_assert_eq(device->ops->read(out[0], 0, y, sizeof y, &err), GM_OK);
         for (int i = 0; i < N * N; i++) {
             float want = i / N == i % N ? 2 * scale * scale + 2 * 2 * scale : 0.0f;
@@ -225,6 +222,41 @@ Test(cuda_fast, a_value_is_converted_once_in_a_run)
     device->ops->buffer_free(out[0]);
     device->ops->close(device);
     gm_program_free(program);
+}
+
+/* The library does all the matmuls of an 8B step, and tensor cores its attention. */
+Test(cuda_fast, bases_in_bf16_and_quantized_ones_reach_the_library)
+{
+    static const enum gm_dtype bases[] = {GM_DTYPE_F32, GM_DTYPE_BF16, GM_DTYPE_NF4, GM_DTYPE_Q8};
+    const struct gm_tuning tuning = {.kind = GM_TUNING_GPU,
+                                     .compute_units = 132,
+                                     .architecture = 90,
+                                     .rounds = gm_profile_tc(GM_PROFILE_TENSOR25),
+                                     .library = true};
+    for (size_t i = 0; i < sizeof bases / sizeof *bases; i++) {
+        struct gm_program *program =
+            shape_program(&(struct shape){shape_llama_8b, 2, 2048, 16, bases[i]});
+        struct gm_plan *plan;
+        struct gm_steps steps;
+        uint32_t attentions = 0;
+        double flops = 0;
+        cr_assert_eq(gm_plan_new(program, GM_TRACE_NONE, &plan, NULL), GM_OK);
+        cr_assert_eq(gm_steps_init(&steps, plan, &tuning, NULL), GM_OK);
+        for (const struct gm_step *step = steps.steps; step < steps.steps + steps.count; step++) {
+            const struct gm_matmul_args *args = gm_step_fields(&steps, step);
+            attentions += step->kernel == GM_KERNEL_tensor_attention_128;
+            if (step->kernel == GM_KERNEL_library_matmul)
+                flops += 2.0 * (double)(args->m.number * args->n.number * args->k.number);
+        }
+        for (const struct gm_node *node = program->nodes;
+             node < program->nodes + program->node_count; node++)
+            flops -= node->op == GM_OP_MATMUL ? (double)gm_node_flops(program, node) : 0;
+        cr_assert_eq(flops, 0);
+        cr_assert_eq(attentions, 32);
+        gm_steps_fini(&steps);
+        gm_plan_free(plan);
+        gm_program_free(program);
+    }
 }
 
 /* ---- attention ---- */
@@ -270,10 +302,12 @@ static void check_attention(struct gm_device *device, struct gm_device *referenc
             program->inputs[i].desc,
             draw(gm_tensor_count(&program->inputs[i].desc), 7 * i + (uint32_t)s->t_count)};
     attention_run(reference, program, GM_PROFILE_EXACT, in, want);
-    uint64_t kernels = cuda_counter("kernels");
+    const char *kernel = s->head_dim == 64    ? "gm_k_tensor_attention"
+                         : s->head_dim == 128 ? "gm_k_tensor_attention_128"
+                                              : "gm_k_attention_tile_128";
+    const uint64_t before = cuda_counter(kernel);
     attention_run(device, program, GM_PROFILE_FAST, in, got);
-    /* attention, its dots, dq, dk and dv; then whether all outputs are finite */
-    cr_assert_eq(cuda_counter("kernels") - kernels, 4 + 1);
+    cr_assert_eq(cuda_counter(kernel), before + 1);
     for (uint32_t j = 0; j < ATTENTION_OUTPUTS; j++) {
         expect_attention_close(s, program->outputs[j].name, &want[j], &got[j]);
         gm_mem_free(want[j].data);
@@ -284,11 +318,12 @@ static void check_attention(struct gm_device *device, struct gm_device *referenc
     gm_program_free(program);
 }
 
-Test(cuda_fast, attention_of_64_dimensions_is_fused)
+Test(cuda_fast, attention_takes_tensor_cores_where_its_heads_suit_them_and_is_never_emulated)
 {
     static const struct attention shapes[] = {
         {1, 1, 1, 1, true, 64},   {2, 17, 4, 2, true, 64},  {1, 64, 1, 1, false, 64},
         {1, 128, 1, 1, true, 64}, {1, 129, 2, 2, true, 64}, {1, 200, 3, 1, false, 64},
+        {1, 70, 4, 2, true, 128}, {1, 70, 2, 2, true, 100},
     };
     struct gm_device *device = cuda_open(NULL);
     struct gm_device *reference = reference_open();

@@ -69,14 +69,14 @@ static struct gm_device *card_open(const char *capability)
 
 /* Some of the runs must launch `kernel`. A GPU without bf16 runs the profile int8/1, unless the
    program has int8/2. */
-static void expect_gpu_matches_cpu(const char *capability, enum gm_warpgroups warpgroups,
+static void expect_gpu_matches_cpu(const char *capability, enum gm_kernel preferred,
                                    const char *kernel, struct gm_program *program)
 {
     struct gm_device *device = card_open(capability);
     const enum gm_profile profile = program->profile == GM_PROFILE_INT8_2  ? GM_PROFILE_INT8_2
                                     : gm_profile_is_tensor(device->native) ? device->native
                                                                            : GM_PROFILE_INT8;
-    device->warpgroups = warpgroups;
+    device->tuning->preferred = preferred;
     expect_same_bits(device, program, profile, SMALL_CLASSES);
     cr_assert_gt(cuda_counter(kernel), 0);
     device->ops->close(device);
@@ -112,38 +112,38 @@ Test(cuda_fuse, a_gpt2_in_f32)
 
 Test(cuda_fuse, a_whole_gpt2)
 {
-    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
+    expect_gpu_matches_cpu("89", 0, "gm_k_tensor_map",
                            shape_program(&(struct shape){SMALL_GPT2, 2, 21, 0, 0}));
 }
 
 Test(cuda_fuse, an_adapter_on_bf16)
 {
-    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
+    expect_gpu_matches_cpu("89", 0, "gm_k_tensor_map",
                            shape_program(&(struct shape){SMALL_LLAMA, 1, 37, 4, GM_DTYPE_BF16}));
 }
 
 Test(cuda_fuse, preferences_with_an_adapter_on_nf4)
 {
-    expect_gpu_matches_cpu("120", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
+    expect_gpu_matches_cpu("120", 0, "gm_k_tensor_map",
                            shape_dpo_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_NF4}));
 }
 
 Test(cuda_fuse, an_adapter_by_warpgroups)
 {
-    expect_gpu_matches_cpu("90", GM_WARPGROUPS_ALWAYS, "gm_k_tensor_map",
+    expect_gpu_matches_cpu("90", GM_KERNEL_tensor_matmul_warpgroups, "gm_k_tensor_map",
                            shape_program(&(struct shape){SMALL_GPT2, 1, 21, 2, GM_DTYPE_BF16}));
 }
 
 Test(cuda_fuse, nf4_is_turned_for_warpgroups)
 {
-    expect_gpu_matches_cpu("90", GM_WARPGROUPS_ALWAYS, "gm_k_tensor_weights_turned",
+    expect_gpu_matches_cpu("90", GM_KERNEL_tensor_matmul_warpgroups, "gm_k_tensor_weights_turned",
                            shape_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_NF4}));
 }
 
 Test(cuda_fuse, int8_with_an_adapter_on_nf4)
 {
     expect_gpu_matches_cpu(
-        "75", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_hashes_codes",
+        "75", 0, "gm_k_tensor_map_hashes_codes",
         shape_program(&(struct shape){SMALL_WIDE_LLAMA, 1, 37, 4, GM_DTYPE_NF4}));
     cr_assert_gt(cuda_counter("gm_k_tensor_map_codes"), 0);
     cr_assert_gt(cuda_counter("gm_k_tensor_thin"), 0);
@@ -151,13 +151,13 @@ Test(cuda_fuse, int8_with_an_adapter_on_nf4)
 
 Test(cuda_fuse, int8_with_biases_padding_and_a_rank_beyond_a_stage)
 {
-    expect_gpu_matches_cpu("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_thin",
+    expect_gpu_matches_cpu("75", 0, "gm_k_tensor_thin",
                            shape_program(&(struct shape){SMALL_GPT2, 2, 21, 37, GM_DTYPE_BF16}));
 }
 
 Test(cuda_fuse, int8_with_preferences)
 {
-    expect_gpu_matches_cpu("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_norm_grad_codes",
+    expect_gpu_matches_cpu("75", 0, "gm_k_tensor_norm_grad_codes",
                            shape_dpo_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_BF16}));
 }
 
@@ -165,7 +165,7 @@ Test(cuda_fuse, int8_with_all_weights_trained)
 {
     struct gm_program *program = shape_program(&(struct shape){SMALL_WIDE_LLAMA, 1, 37, 0, 0});
     program->profile = GM_PROFILE_INT8_2;
-    expect_gpu_matches_cpu("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_int8_128", program);
+    expect_gpu_matches_cpu("75", 0, "gm_k_tensor_int8_128", program);
 }
 
 Test(cuda_fuse, int8_beside_quantized_weights_in_f32)
@@ -175,7 +175,7 @@ Test(cuda_fuse, int8_beside_quantized_weights_in_f32)
     program->profile = GM_PROFILE_INT8_2;
     for (uint32_t i = 0; i < program->input_count; i++)
         program->inputs[i].f32_forward = strstr(program->inputs[i].name, ".mlp.") != NULL;
-    expect_gpu_matches_cpu("75", GM_WARPGROUPS_NEVER, "gm_k_widen", program);
+    expect_gpu_matches_cpu("75", 0, "gm_k_widen", program);
 }
 
 /* ---- shapes that the small models lack ---- */
@@ -229,37 +229,36 @@ static struct gm_program *layer_program(uint64_t rows, uint64_t k, uint64_t cols
 
 Test(cuda_fuse, sums_and_hashes_of_more_than_a_segment_of_rows)
 {
-    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_sums",
+    expect_gpu_matches_cpu("89", 0, "gm_k_tensor_map_sums",
                            layer_program(1029, 5, 96, GM_OP_MATMUL));
 }
 
 Test(cuda_fuse, large_tiles_with_edges_in_the_middle_of_chunks)
 {
-    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_chunks_tree",
+    expect_gpu_matches_cpu("89", 0, "gm_k_tensor_chunks_tree",
                            layer_program(203, 5, 101, GM_OP_MATMUL));
 }
 
 Test(cuda_fuse, hashes_of_a_product_of_more_than_a_segment)
 {
-    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_chunks_tree",
+    expect_gpu_matches_cpu("89", 0, "gm_k_tensor_chunks_tree",
                            layer_program(70, 1030, 66, GM_OP_MATMUL));
 }
 
 Test(cuda_fuse, sums_that_have_moved_are_still_hashed_and_tapped)
 {
-    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_norm_grad",
-                           layer_program(37, 40, 32, GM_OP_ADD));
+    expect_gpu_matches_cpu("89", 0, "gm_k_tensor_norm_grad", layer_program(37, 40, 32, GM_OP_ADD));
 }
 
 Test(cuda_fuse, elementwise_results_are_hashed_as_they_are_made)
 {
-    expect_gpu_matches_cpu("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_hashes",
+    expect_gpu_matches_cpu("89", 0, "gm_k_tensor_map_hashes",
                            layer_program(203, 5, 352, GM_OP_MUL));
 }
 
 Test(cuda_fuse, warpgroups_write_copies_and_leave_hashes)
 {
-    expect_gpu_matches_cpu("90", GM_WARPGROUPS_ALWAYS, "gm_k_hash_chunks_tree",
+    expect_gpu_matches_cpu("90", GM_KERNEL_tensor_matmul_warpgroups, "gm_k_hash_chunks_tree",
                            layer_program(37, 40, 64, GM_OP_MATMUL));
 }
 

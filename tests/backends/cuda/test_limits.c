@@ -4,8 +4,9 @@
 
 #include "../common/shapes.h"
 #include "../common/subject.h"
-#include "backends/common/steps.h"
+#include "backends/common/lower/lower_slices.h"
 #include "backends/cuda/device.h"
+#include "backends/cuda/launch.h"
 #include "foundations/tensors/profile.h"
 #include "gm_test.h"
 #include "kit.h"
@@ -63,31 +64,71 @@ Test(cuda_limits, an_emulated_product_is_launched_in_parts_that_a_watchdog_allow
     gm_program_free(program);
 }
 
-/* A T4 is expected to reach 4 tokens a second when it emulates tensor cores. A display's watchdog
-   kills kernels after two seconds. */
-Test(cuda_limits, no_launch_of_an_emulated_8b_step_takes_half_a_second)
+/* Checks that no launch takes half a second, where a compute unit has this rate without tensor
+   cores. A display's watchdog kills kernels after two seconds. */
+static void expect_short_launches(struct gm_tuning tuning, struct shape shape,
+                                  enum gm_profile profile, double unit_flops_per_s)
 {
-    const struct gm_tuning tuning = {.kind = GM_TUNING_GPU, .compute_units = 40};
-    struct gm_program *program =
-        shape_program(&(struct shape){shape_llama_8b, 1, 2048, 16, GM_DTYPE_NF4});
-    const double flops_per_s = (double)gm_program_flops(program) / 2048 * 4;
+    struct gm_program *program = shape_program(&shape);
     struct gm_plan *plan;
     struct gm_steps steps;
-    gm_program_profile_set(program, GM_PROFILE_TENSOR24);
+    uint32_t cut_count = 0;
+    gm_program_profile_set(program, profile);
     cr_assert_eq(gm_plan_new(program, GM_TRACE_NONE, &plan, NULL), GM_OK);
-    cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
+    cr_assert_eq(gm_steps_init(&steps, plan, &tuning, NULL), GM_OK);
     for (const struct gm_step *step = steps.steps; step < steps.steps + steps.count; step++) {
         const struct gm_node *node = &steps.program->nodes[step->node];
-        const double part = (double)gm_step_rows_max(&steps, step, &tuning) / (double)step->rows;
-        const bool multiplies = strstr(gm_kernel_name(step->kernel), "matmul") != NULL ||
-                                strstr(gm_kernel_name(step->kernel), "attention") != NULL;
-        const double seconds = (double)gm_node_flops(steps.program, node) * part / flops_per_s;
-        cr_assert(!multiplies || seconds < 0.5, "%s: %.1f s", gm_kernel_name(step->kernel),
-                  seconds);
+        const struct gm_cuda_launch launch = gm_cuda_launch_of(&tuning, step, NULL);
+        const char *name = gm_kernel_name(step->kernel);
+        if (gm_kernel_is_tensor(step->kernel) || strstr(name, "totals") != NULL ||
+            (strstr(name, "matmul") == NULL && strstr(name, "attention") == NULL))
+            continue;
+        const uint64_t width = gm_lower_slice_width(&tuning, node, steps.program->values);
+        const uint64_t columns = gm_tensor_cols(&steps.program->values[node->output_first]);
+        const double part = (double)(launch.part.rows * launch.part.columns) /
+                            (double)(launch.rows * launch.columns) *
+                            (width != 0 ? (double)width / (double)columns : 1);
+        const double seconds = (double)gm_node_flops(steps.program, node) * part /
+                               (unit_flops_per_s * tuning.compute_units);
+        cr_assert_lt(seconds, 0.5, "%s: %.1f s", name, seconds);
+        cut_count += part < 1;
     }
+    cr_assert_gt(cut_count, 0);
     gm_steps_fini(&steps);
     gm_plan_free(plan);
     gm_program_free(program);
+}
+
+/* This gives a T4 about 2 tokens a second. */
+static const double EMULATED_FLOPS_PER_S = 1.5e9;
+
+Test(cuda_limits, no_launch_of_an_emulated_8b_step_takes_half_a_second)
+{
+    expect_short_launches((struct gm_tuning){.kind = GM_TUNING_GPU, .compute_units = 40},
+                          (struct shape){shape_llama_8b, 1, 2048, 16, GM_DTYPE_NF4},
+                          GM_PROFILE_TENSOR24, EMULATED_FLOPS_PER_S);
+}
+
+/* Tensor cores take no heads of 100 dimensions, which OpenLLaMA 3B has. */
+Test(cuda_limits, attention_that_a_native_card_emulates_is_cut_too)
+{
+    static const char config[] =
+        "{\"model_type\":\"llama\",\"max_position_embeddings\":2048,\"vocab_size\":32000,"
+        "\"hidden_size\":3200,\"intermediate_size\":8640,\"num_hidden_layers\":2,"
+        "\"num_attention_heads\":32}";
+    expect_short_launches((struct gm_tuning){.kind = GM_TUNING_GPU,
+                                             .compute_units = 28,
+                                             .tensor = gm_profile_tc(GM_PROFILE_TENSOR24)},
+                          (struct shape){config, 1, 2048, 16, GM_DTYPE_BF16}, GM_PROFILE_TENSOR24,
+                          EMULATED_FLOPS_PER_S);
+}
+
+/* A tiled matmul's grid has a single row. */
+Test(cuda_limits, a_large_matmul_in_f32_is_cut_on_a_small_card)
+{
+    expect_short_launches((struct gm_tuning){.kind = GM_TUNING_GPU, .compute_units = 6},
+                          (struct shape){shape_llama_8b, 4, 2048, 16, GM_DTYPE_NF4},
+                          GM_PROFILE_EXACT, 5e10);
 }
 
 struct copying {

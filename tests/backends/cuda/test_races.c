@@ -171,13 +171,10 @@ static void run_decoding(struct gm_device *device)
 Test(cuda_races, every_kernel_that_shares_memory)
 {
     static const char *const kernels[] = {
-#define GM_GROUP_ROW(name, items) "gm_k_" #name,
+#define GM_GROUP_ROW(name, ...) "gm_k_" #name,
 #include "kernels/groups.def"
 #include "kernels/tensor.def"
 #undef GM_GROUP_ROW
-#define GM_CUDA_SPECIAL(name, items) "gm_k_" #name,
-#include "backends/cuda/specials.def"
-#undef GM_CUDA_SPECIAL
     };
     run_operations(0, 128, true);
     run_operations(1, 64, false);

@@ -44,12 +44,14 @@ static struct gm_device *fake_gpu_open(const char *capability, enum gm_profile n
     return device;
 }
 
-static const char WARPGROUPS[] = "gm_k_tensor_matmul_warpgroups";
-
 static uint64_t tensor_core_launch_count(void)
 {
-    return cuda_counter("gm_k_tensor_matmul_128") + cuda_counter("gm_k_tensor_matmul_64") +
-           cuda_counter(WARPGROUPS);
+    uint64_t count = 0;
+    for (enum gm_kernel kernel = GM_KERNEL_TENSOR_FIRST; kernel < GM_KERNEL_TENSOR_END; kernel++) {
+        if (gm_kernel_row(kernel)->role == GM_ROLE_MATMUL)
+            count += cuda_counter(gm_kernel_name(kernel));
+    }
+    return count;
 }
 
 Test(cuda_tensor, products_of_ampere_and_ada_are_exact)
@@ -68,14 +70,18 @@ Test(cuda_tensor, products_of_blackwell_are_exact)
     device->ops->close(device);
 }
 
-Test(cuda_tensor, products_of_hoppers_warpgroups_are_exact)
+Test(cuda_tensor, every_matmul_of_the_table_is_exact_on_hopper)
 {
     struct gm_device *device = fake_gpu_open("90", GM_PROFILE_TENSOR25);
-    cr_assert_eq(device->warpgroups, GM_WARPGROUPS_WHERE_FASTER);
-    device->warpgroups = GM_WARPGROUPS_ALWAYS;
-    expect_exact(device, GM_PROFILE_TENSOR25, "matmul");
-    cr_assert_gt(tensor_core_launch_count(), 0);
-    cr_assert_eq(cuda_counter(WARPGROUPS), tensor_core_launch_count());
+    for (enum gm_kernel kernel = GM_KERNEL_TENSOR_FIRST; kernel < GM_KERNEL_TENSOR_END; kernel++) {
+        if (gm_kernel_row(kernel)->role != GM_ROLE_MATMUL)
+            continue;
+        const uint64_t before = tensor_core_launch_count();
+        device->tuning->preferred = kernel;
+        expect_exact(device, GM_PROFILE_TENSOR25, "matmul");
+        cr_assert_gt(tensor_core_launch_count(), before);
+        cr_assert_eq(cuda_counter(gm_kernel_name(kernel)), tensor_core_launch_count() - before);
+    }
     device->ops->close(device);
 }
 
@@ -139,27 +145,20 @@ Test(cuda_tensor, the_other_profile_is_computed_in_whole_numbers)
 
 static void expect_selftests_pass(const char *capability, enum gm_profile native)
 {
-    static const char *const kernels[] = {
-#define GM_GROUP_ROW(name, items) "gm_k_" #name,
-#include "kernels/tensor.def"
-#undef GM_GROUP_ROW
-    };
-    uint64_t before[sizeof kernels / sizeof *kernels];
+    uint64_t before[GM_KERNEL_TENSOR_END];
     struct gm_error err = {0};
     struct gm_device *device = fake_gpu_open(capability, native);
-    for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++)
-        before[i] = cuda_counter(kernels[i]);
+    for (enum gm_kernel kernel = GM_KERNEL_TENSOR_FIRST; kernel < GM_KERNEL_TENSOR_END; kernel++)
+        before[kernel] = cuda_counter(gm_kernel_name(kernel));
     cr_assert_eq(gm_selftest_tensor_apply(device, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_selftest_int8_apply(device, &err), GM_OK, "%s", err.text);
     cr_assert_eq(device->native, native);
     cr_assert_str_eq(device->reason, "");
-    const bool hopper = strcmp(capability, "90") == 0;
-    cr_assert_eq(device->warpgroups, hopper ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER);
-    for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++)
-        cr_expect_eq(cuda_counter(kernels[i]) > before[i],
-                     hopper || (strcmp(kernels[i], WARPGROUPS) != 0 &&
-                                strcmp(kernels[i], "gm_k_tensor_weights_turned") != 0),
-                     "%s", kernels[i]);
+    for (enum gm_kernel kernel = GM_KERNEL_TENSOR_FIRST; kernel < GM_KERNEL_TENSOR_END; kernel++) {
+        const unsigned only = gm_kernel_row(kernel)->only;
+        cr_expect_eq(cuda_counter(gm_kernel_name(kernel)) > before[kernel],
+                     only == 0 || only == (unsigned)atoi(capability), "%s", gm_kernel_name(kernel));
+    }
     device->ops->close(device);
 }
 
@@ -168,6 +167,27 @@ Test(cuda_tensor, the_start_up_test_runs_every_kernel)
     expect_selftests_pass("80", GM_PROFILE_TENSOR24);
     expect_selftests_pass("90", GM_PROFILE_TENSOR25);
     expect_selftests_pass("100", GM_PROFILE_TENSOR25);
+}
+
+Test(cuda_tensor, the_long_attention_of_a_larger_card_passes)
+{
+    setenv("GM_FAKE_CUDA_UNITS", "8", 1);
+    struct gm_device *device = fake_gpu_open("90", GM_PROFILE_TENSOR25);
+    struct gm_error err = {0};
+    cr_assert_eq(device->tuning->compute_units, 8);
+    cr_assert_eq(gm_selftest_tensor_apply(device, &err), GM_OK, "%s", err.text);
+    cr_assert_str_eq(device->reason, "");
+    device->ops->close(device);
+}
+
+Test(cuda_tensor, a_hopper_runs_code_that_lacks_its_own_kernels)
+{
+    setenv("GM_FAKE_CUDA_WITHOUT", "gm_k_tensor_matmul_warpgroups", 1);
+    struct gm_device *device = fake_gpu_open("90", GM_PROFILE_TENSOR25);
+    device->tuning->preferred = GM_KERNEL_tensor_matmul_warpgroups;
+    expect_exact(device, GM_PROFILE_TENSOR25, "matmul_nf4");
+    cr_assert_gt(tensor_core_launch_count(), 0);
+    device->ops->close(device);
 }
 
 static void expect_bad_cores_detected(const char *capability, enum gm_profile native)
@@ -195,17 +215,54 @@ Test(cuda_tensor, cores_that_drop_one_bit_too_many_are_not_used)
     expect_bad_cores_detected("89", GM_PROFILE_TENSOR24);
 }
 
-/* The device is opened as a worker opens it, which runs the start-up test on a second instance. */
-Test(cuda_tensor, warpgroups_that_drop_one_bit_too_many_leave_the_other_kernels)
+/* ---- fallbacks ---- */
+
+/* The device is opened as a worker opens it, which runs the start-up test on a second instance. The
+   conformance cases `only` would launch the faulty kernel. */
+static void expect_alone_dropped(enum gm_kernel faulty, enum gm_profile profile, const char *only)
 {
     struct gm_device *device;
     struct gm_error err = {0};
-    setenv("GM_FAKE_CUDA_WGMMA_BITS_OFF", "1", 1);
+    char said[120];
     cr_assert_eq(gm_device_open("cuda", NULL, &device, &err), GM_OK, "%s", err.text);
-    cr_assert_eq(device->native, GM_PROFILE_TENSOR25);
-    cr_assert_eq(device->warpgroups, GM_WARPGROUPS_NEVER);
-    const char *said = "tensor25/2: without wgmma, which failed the start-up test: different bits";
+    cr_assert(device->native == GM_PROFILE_TENSOR25 && device->int8 == GM_INT8_MMA, "%s",
+              device->reason);
+    for (enum gm_kernel kernel = 0; kernel < GM_KERNEL_ALL_COUNT; kernel++)
+        cr_assert_eq(device->tuning->failed.has[kernel], kernel == faulty, "%s", device->reason);
+    (void)snprintf(said, sizeof said,
+                   "%s: without %s, which failed the start-up test: different bits",
+                   gm_profile_name(profile), gm_kernel_name(faulty));
     cr_assert(strstr(device->reason, said) == device->reason, "%s", device->reason);
     cr_assert_not_null(strstr(device->reason, "seed"), "%s", device->reason);
+
+    const enum gm_kernel fallback = gm_kernel_row(faulty)->fallback;
+    const uint64_t launches = cuda_counter(gm_kernel_name(faulty));
+    const uint64_t replaced = cuda_counter(gm_kernel_name(fallback));
+    device->tuning->preferred = faulty;
+    device->tuning->compute_units = 1;
+    expect_exact(device, profile, only);
+    cr_assert_eq(cuda_counter(gm_kernel_name(faulty)), launches);
+    cr_assert(fallback == 0 || gm_kernel_row(faulty)->cols == 0 ||
+              cuda_counter(gm_kernel_name(fallback)) > replaced);
     device->ops->close(device);
 }
+
+Test(cuda_tensor, warpgroups_that_drop_one_bit_too_many_leave_the_other_kernels)
+{
+    setenv("GM_FAKE_CUDA_WGMMA_BITS_OFF", "1", 1);
+    expect_alone_dropped(GM_KERNEL_tensor_matmul_warpgroups, GM_PROFILE_TENSOR25, "matmul");
+}
+
+#define FAULT_TEST(name, profile, only)                                                            \
+    Test(cuda_tensor, a_faulty_##name##_alone_gives_way)                                           \
+    {                                                                                              \
+        setenv("GM_FAKE_CUDA_WRONG", "gm_k_" #name, 1);                                            \
+        expect_alone_dropped(GM_KERNEL_##name, profile, only);                                     \
+    }
+
+FAULT_TEST(tensor_matmul_64, GM_PROFILE_TENSOR25, "matmul_bf16")
+FAULT_TEST(tensor_weights, GM_PROFILE_TENSOR25, "matmul_nf4")
+FAULT_TEST(tensor_attention_grad_q_128, GM_PROFILE_TENSOR25, "attention_grad")
+FAULT_TEST(tensor_map, GM_PROFILE_TENSOR25, "gelu")
+FAULT_TEST(tensor_int8_128, GM_PROFILE_INT8, "matmul")
+FAULT_TEST(tensor_norm_codes, GM_PROFILE_INT8, "rmsnorm")

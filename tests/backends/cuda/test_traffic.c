@@ -66,7 +66,7 @@ static const struct {
     /* This step's kernels can be fused only because its memory is planned a second time. */
     {"Llama 8B, 8,192 tokens", &LLAMA_LONG, GM_TRACE_ROOTS, 16, 1251096, 9786, 6984, false},
     {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 24, 360620, 9332, 13972, false},
-    {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 16, 393806, 9632, 8068, false},
+    {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 16, 390732, 9128, 8169, false},
     {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 12, 422001, 9952, 4251, false},
     {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 24, 464246, 11241, 14581, false},
     {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 16, 514632, 11644, 6162, false},
@@ -194,45 +194,63 @@ Test(cuda_traffic, a_grid_of_more_than_65535_rows_counts_as_several_launches)
 
 /* ---- the start-up test ---- */
 
-enum { MAP_BRANCH_W = 21 }; /* the tensor of the second branch of gm_k_tensor_map_sums */
-enum { ANY_ARGS = 0, PRODUCT_ADDEND = 3, PRODUCT_COPY = 5, ATTENTION_COPY = 6 };
+/* These are positions among a kernel's arguments. */
+#define FIELD(name) (offsetof(struct gm_epilogue, name) / sizeof(struct gm_launch_arg))
+enum {
+    ANY_ARGS = 0,
+    MAP_BRANCH_W = 21 /* the tensor of the second branch of gm_k_tensor_map_sums */
+};
 
-/* Returns whether some step launches `kernel` with a tensor as argument number `arg`, or with any
-   arguments for ANY_ARGS. */
-static bool is_launched(const struct gm_steps *steps, enum gm_kernel kernel, uint32_t arg)
+/* Returns whether some step launches `kernel` with argument number `arg` set, or with any arguments
+   for ANY_ARGS. */
+static bool is_launched(const struct gm_steps *steps, enum gm_kernel kernel, size_t arg)
 {
     for (uint32_t s = 0; s < steps->count; s++) {
         const struct gm_step *step = &steps->steps[s];
         if (step->kernel == kernel &&
-            (arg == ANY_ARGS || steps->args[step->arg_first + arg].kind == GM_STEP_VALUE))
+            (arg == ANY_ARGS || !gm_arg_is_null(steps->args[step->arg_first + arg])))
             return true;
     }
     return false;
 }
 
-static void tensor_steps_check(const struct gm_steps *steps, const struct gm_cuda_fused *fused,
-                               enum gm_warpgroups warpgroups)
+/* A preferred matmul must show all that its row promises, on more tiles than the card has room for.
+ */
+static void matmul_steps_check(const struct gm_steps *steps, const struct gm_tuning *tuning)
 {
-    if (warpgroups == GM_WARPGROUPS_ALWAYS) {
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_matmul_warpgroups, PRODUCT_COPY));
-    } else {
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_matmul_128, PRODUCT_COPY));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_matmul_64, PRODUCT_COPY));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_attention, ATTENTION_COPY));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_attention_128, ATTENTION_COPY));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_attention_256, ATTENTION_COPY));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_attention_512, ATTENTION_COPY));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_experts, ANY_ARGS));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_window_tiles, ANY_ARGS));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_chunks_tree, ANY_ARGS));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_map_hashes, ANY_ARGS));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_matmul_128, PRODUCT_ADDEND));
-        cr_assert_gt(fused->late_count, 0);
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_norm, ANY_ARGS));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_norm_grad, ANY_ARGS));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_map, ANY_ARGS));
-        cr_assert(is_launched(steps, GM_KERNEL_tensor_map_sums, ANY_ARGS));
+    const enum gm_kernel kernel = tuning->preferred;
+    uint64_t tiles = 0;
+    for (const struct gm_step *step = steps->steps; step < steps->steps + steps->count; step++)
+        tiles = step->kernel == kernel && step->count > tiles ? step->count : tiles;
+    cr_assert_gt(tiles, tuning->compute_units);
+    cr_assert_eq(is_launched(steps, kernel, FIELD(copy)), gm_kernel_can(kernel, GM_CAN_COPY));
+    cr_assert_eq(is_launched(steps, kernel, FIELD(addend)), gm_kernel_can(kernel, GM_CAN_ADD));
+    cr_assert_eq(is_launched(steps, kernel, FIELD(hashes)), gm_kernel_can(kernel, GM_CAN_HASH));
+}
+
+static void tensor_steps_check(const struct gm_steps *steps, const struct gm_cuda_fused *fused,
+                               const struct gm_tuning *tuning)
+{
+    uint64_t longest = 0;
+    for (enum gm_kernel kernel = GM_KERNEL_TENSOR_FIRST; kernel < GM_KERNEL_batch; kernel++) {
+        const struct gm_kernel_row *row = gm_kernel_row(kernel);
+        const bool hashes = gm_kernel_can(tuning->preferred, GM_CAN_HASH);
+        if (!(row->profiles & GM_FOR_BF16) || row->role == GM_ROLE_MATMUL || row->only != 0 ||
+            (kernel == GM_KERNEL_tensor_chunks_tree && !hashes))
+            continue;
+        cr_assert(
+            is_launched(steps, kernel, row->role == GM_ROLE_ATTENTION ? FIELD(copy) : ANY_ARGS),
+            "%s", gm_kernel_name(kernel));
     }
+    for (const struct gm_step *step = steps->steps; step < steps->steps + steps->count; step++) {
+        const struct gm_attention_args *args = gm_step_fields(steps, step);
+        if (step->kernel == GM_KERNEL_tensor_attention_grad_kv_128 &&
+            args->heads.number > args->kv_heads.number && args->t_count.number > longest)
+            longest = args->t_count.number;
+    }
+    cr_assert_gt(longest, tuning->compute_units < 8 ? 0 : 4096);
+    cr_assert_gt(fused->late_count, 0);
+    matmul_steps_check(steps, tuning);
 }
 
 static void int8_steps_check(const struct gm_steps *steps, uint32_t units)
@@ -253,16 +271,17 @@ static void int8_steps_check(const struct gm_steps *steps, uint32_t units)
     for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++)
         cr_assert(is_launched(steps, kernels[i], ANY_ARGS), "%s on %u multiprocessors",
                   gm_kernel_name(kernels[i]), units);
-    cr_assert(is_launched(steps, GM_KERNEL_tensor_thin, PRODUCT_ADDEND));
-    cr_assert(is_launched(steps, GM_KERNEL_tensor_int8_64, PRODUCT_ADDEND));
+    cr_assert(is_launched(steps, GM_KERNEL_tensor_thin, FIELD(addend)));
+    cr_assert(is_launched(steps, GM_KERNEL_tensor_int8_64, FIELD(addend)));
 }
 
-static void start_up_check(enum gm_profile profile, uint32_t units, enum gm_warpgroups warpgroups)
+static void start_up_check(enum gm_profile profile, uint32_t units, enum gm_kernel preferred)
 {
     const struct gm_tuning tuning = {.kind = GM_TUNING_GPU,
                                      .compute_units = units,
                                      .tensor = gm_profile_tc(GM_PROFILE_TENSOR24),
-                                     .warpgroups = warpgroups,
+                                     .architecture = 90,
+                                     .preferred = preferred,
                                      .int8 = GM_INT8_MMA};
     struct gm_program *program;
     struct gm_plan *plan;
@@ -273,14 +292,14 @@ static void start_up_check(enum gm_profile profile, uint32_t units, enum gm_warp
                                  &plan, NULL),
                  GM_OK);
     plan->spare_bytes = UINT64_MAX / 8; /* gm_exec_new sets the same value. */
-    cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
+    cr_assert_eq(gm_steps_init(&steps, plan, &tuning, NULL), GM_OK);
     cr_assert_eq(gm_cuda_fuse(&steps, &tuning, false, &fused, NULL), GM_OK);
     cr_assert_not_null(fused.offsets, "%u multiprocessors", units);
     cr_assert(is_launched(&steps, GM_KERNEL_tensor_map_sums, MAP_BRANCH_W));
     if (profile == GM_PROFILE_INT8)
         int8_steps_check(&steps, units);
     else
-        tensor_steps_check(&steps, &fused, warpgroups);
+        tensor_steps_check(&steps, &fused, &tuning);
     gm_cuda_fused_fini(&fused);
     gm_steps_fini(&steps);
     gm_plan_free(plan);
@@ -291,8 +310,37 @@ static void start_up_check(enum gm_profile profile, uint32_t units, enum gm_warp
 Test(cuda_traffic, the_start_up_test_runs_the_fused_kernels_on_cards_of_every_size)
 {
     for (uint32_t units = 2; units <= 200; units += 6) {
-        start_up_check(GM_PROFILE_TENSOR24, units, GM_WARPGROUPS_NEVER);
-        start_up_check(GM_PROFILE_TENSOR24, units, GM_WARPGROUPS_ALWAYS);
-        start_up_check(GM_PROFILE_INT8, units, GM_WARPGROUPS_NEVER);
+        for (enum gm_kernel kernel = 0; kernel < GM_KERNEL_TENSOR_END; kernel++) {
+            if (gm_kernel_row(kernel)->role == GM_ROLE_MATMUL)
+                start_up_check(GM_PROFILE_TENSOR24, units, kernel);
+        }
+        start_up_check(GM_PROFILE_INT8, units, 0);
+    }
+}
+
+/* Emulating the products once takes nearly all of its time. A compute unit emulates 10^9 FLOP/s,
+   and the bus carries what the runs read and write. */
+Test(cuda_traffic, the_start_up_test_takes_a_card_at_most_seconds)
+{
+    for (uint32_t units = 8; units <= 200; units += 24) {
+        struct gm_program *program;
+        uint64_t bytes = 0;
+        cr_assert_eq(gm_selftest_program(GM_PROFILE_TENSOR24, units, &program, NULL), GM_OK);
+        for (gm_value v = 0; v < program->value_count; v++)
+            bytes += gm_tensor_size_bytes(&program->values[v]);
+        cr_assert_lt((double)gm_program_flops(program) / (1e9 * units), 6.0, "%u units", units);
+        cr_assert_lt(bytes, 200 << 20);
+        gm_program_free(program);
+    }
+}
+
+Test(cuda_traffic, a_row_of_the_table_stands_below_a_fallback_that_can_take_its_work)
+{
+    for (enum gm_kernel kernel = GM_KERNEL_TENSOR_FIRST; kernel < GM_KERNEL_TENSOR_END; kernel++) {
+        const struct gm_kernel_row *row = gm_kernel_row(kernel),
+                                   *other = gm_kernel_row(row->fallback);
+        cr_assert(row->fallback == 0 || (row->fallback < kernel && other->role == row->role &&
+                                         other->dims >= row->dims && other->only == 0),
+                  "%s", gm_kernel_name(kernel));
     }
 }

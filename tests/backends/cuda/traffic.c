@@ -16,21 +16,27 @@
 #include "kernels/num/int8.h"
 
 enum { HASH_BYTES = 32 }; /* the size of the hash of one 16 x 16 chunk */
-/* positions of the matmul kernels' arguments */
-enum { ADDEND = 3, Y, COPY, HASHES, M, N, WORDS, FLAGS, SEGMENTS };
 
 struct launch {
     const struct gm_program *program;
     const struct gm_node *node;
     const struct gm_step *step;
-    const struct gm_step_arg *args;
+    const struct gm_launch_arg *args;
 };
+
+static uint64_t value_bytes(const struct launch *l, struct gm_launch_arg arg)
+{
+    return arg.kind == GM_ARG_VALUE ? gm_cuda_fused_size_bytes(l->program, arg.number) : 0;
+}
 
 static uint64_t argument_bytes(const struct launch *l, uint32_t arg)
 {
-    return l->args[arg].kind == GM_STEP_VALUE
-               ? gm_cuda_fused_size_bytes(l->program, l->args[arg].number)
-               : 0;
+    return value_bytes(l, l->args[arg]);
+}
+
+static const struct gm_matmul_args *matmul_of(const struct launch *l)
+{
+    return (const struct gm_matmul_args *)l->args;
 }
 
 /* Returns the traffic of a kernel that reads or writes each tensor among its arguments from `first`
@@ -42,7 +48,7 @@ static uint64_t tensors_bytes(const struct launch *l, uint32_t first)
         bool again = false;
         for (uint32_t j = first; j < i; j++)
             again = again ||
-                    (l->args[j].kind == GM_STEP_VALUE && l->args[j].number == l->args[i].number);
+                    (l->args[j].kind == GM_ARG_VALUE && l->args[j].number == l->args[i].number);
         bytes += again ? 0 : argument_bytes(l, i);
     }
     return bytes;
@@ -59,35 +65,34 @@ struct product {
 
 static struct product product_of(const struct launch *l)
 {
-    enum { PADDING = 16 };
-    const struct gm_step_arg *shape = l->args + l->step->arg_count - 6;
-    const uint64_t flags = shape[3].number, segments = shape[4].number;
-    uint64_t terms = 2 * shape[2].number - flags / PADDING;
+    const struct gm_matmul_args *x = matmul_of(l);
+    const uint64_t segments = x->segments.number;
+    uint64_t terms = x->k.number;
     if (segments > 0)
-        terms = gm_u64_min(terms - shape[5].number * GM_DOT_SEGMENT, segments * GM_DOT_SEGMENT);
-    return (struct product){
-        shape[0].number, shape[1].number, terms, segments > 0 ? 1 : l->step->rows, flags, segments};
+        terms = gm_u64_min(terms - x->first.number * GM_DOT_SEGMENT, segments * GM_DOT_SEGMENT);
+    return (struct product){x->m.number,     x->n.number, terms, segments > 0 ? 1 : l->step->rows,
+                            x->flags.number, segments};
 }
 
-/* Returns the bytes that a matmul's epilogue (tensor_product_end.h) reads and writes, apart from
-   the operands and the result. */
+/* Returns the bytes that a matmul's epilogue reads and writes, apart from the result. */
 static uint64_t epilogue_bytes(const struct launch *l, uint64_t m, uint64_t n)
 {
-    const uint64_t chunks =
-        l->args[HASHES].kind == GM_STEP_U64 ? 0 : (m + 15) / 16 * ((n + 15) / 16);
-    return argument_bytes(l, ADDEND) + argument_bytes(l, COPY) + HASH_BYTES * chunks;
+    const struct gm_epilogue *end = &matmul_of(l)->end;
+    const uint64_t chunks = gm_arg_is_null(end->hashes) ? 0 : (m + 15) / 16 * ((n + 15) / 16);
+    return value_bytes(l, end->addend) + value_bytes(l, end->copy) + HASH_BYTES * chunks;
 }
 
 static uint64_t tensor_matmul_bytes(const struct launch *l)
 {
-    enum { TURNED_LEFT = 4, TURNED_RIGHT = 8 };
     const struct product p = product_of(l);
     const uint64_t m = p.m, n = p.n, terms = p.terms, flags = p.flags;
-    const bool totals_in_y = p.segments == 0 && terms > GM_DOT_SEGMENT &&
-                             l->step->kernel != GM_KERNEL_tensor_matmul_warpgroups;
-    const uint64_t a = flags & TURNED_LEFT ? operand_bytes(terms, m) : operand_bytes(m, terms);
-    const uint64_t b = flags & TURNED_RIGHT ? operand_bytes(terms, n) : operand_bytes(n, terms);
-    const bool has_y = l->args[Y].kind != GM_STEP_U64;
+    const bool totals_in_y =
+        p.segments == 0 && terms > GM_DOT_SEGMENT && !gm_kernel_can(l->step->kernel, GM_CAN_TOTAL);
+    const uint64_t a =
+        flags & GM_MATMUL_TURNED_LEFT ? operand_bytes(terms, m) : operand_bytes(m, terms);
+    const uint64_t b =
+        flags & GM_MATMUL_TURNED_RIGHT ? operand_bytes(terms, n) : operand_bytes(n, terms);
+    const bool has_y = !gm_arg_is_null(matmul_of(l)->end.y);
     return p.matrices * (a + b) + 4 * l->step->rows * m * n * (has_y + totals_in_y) +
            epilogue_bytes(l, m, n);
 }
@@ -98,13 +103,18 @@ static uint64_t int8_table_bytes(uint64_t rows, uint64_t terms)
     return 8 * rows * terms / GM_INT8_BLOCK;
 }
 
+static uint64_t int8_terms(const struct launch *l)
+{
+    return gm_u64_divide_up(matmul_of(l)->k.number, GM_INT8_BLOCK) * GM_INT8_BLOCK;
+}
+
 /* Returns the traffic of one int8 matmul launch, which covers a slice of the columns. If K is
    split, each row of the grid writes a result, and a later launch reads them all. */
 static uint64_t int8_matmul_bytes(const struct launch *l)
 {
     const struct gm_tensor_desc *image = &l->program->values[l->node->inputs[0]];
-    const uint64_t m = l->args[M].number, n = l->args[SEGMENTS].number;
-    const uint64_t terms = 4 * l->args[WORDS].number, flags = l->args[FLAGS].number;
+    const uint64_t m = matmul_of(l)->m.number, n = matmul_of(l)->columns.number;
+    const uint64_t terms = int8_terms(l), flags = matmul_of(l)->flags.number;
     const uint64_t left =
         flags & GM_INT8_INDIRECT
             ? 4 * gm_lower_int8_operand_words(gm_tensor_rows(image), gm_tensor_cols(image)) +
@@ -152,7 +162,7 @@ static uint64_t f32_tile_side(enum gm_kernel kernel)
 
 static struct product f32_product_of(const struct launch *l)
 {
-    const struct gm_step_arg *shape = l->args + l->step->arg_count - 6;
+    const struct gm_launch_arg *shape = l->args + l->step->arg_count - 6;
     const uint64_t segments = shape[4].number;
     uint64_t terms = shape[2].number;
     if (segments > 0)
@@ -218,7 +228,7 @@ static uint64_t window_bytes(const struct launch *l)
         return 2 * argument_bytes(l, 0);
     const bool splits = l->node->op == GM_OP_CONV_GRAD_W;
     const uint64_t turned = gm_tensor_size_bytes(&l->program->values[l->node->inputs[1]]);
-    return tensors_bytes(l, 0) + (l->args[1].kind == GM_STEP_SCRATCH ? turned : 0) +
+    return tensors_bytes(l, 0) + (l->args[1].kind == GM_ARG_SCRATCH ? turned : 0) +
            (segments == 1 ? 0
             : splits      ? segments * result
                           : result);
@@ -236,7 +246,7 @@ static uint64_t window_flops(const struct launch *l, uint64_t step_terms)
    segments of the terms. */
 static uint64_t conv2d_flops(const struct launch *l)
 {
-    const struct gm_step_arg *segments = l->args + l->step->arg_count - 2;
+    const struct gm_launch_arg *segments = l->args + l->step->arg_count - 2;
     const uint64_t all = gm_node_flops(l->program, l->node);
     const uint64_t terms = all / 2 / gm_tensor_count(&l->program->values[l->node->output_first]);
     const uint64_t own = gm_u64_saturating_sub(terms, segments[1].number * GM_DOT_SEGMENT);
@@ -249,27 +259,30 @@ static uint64_t conv2d_flops(const struct launch *l)
    the next one give the size. */
 static uint64_t chain_input_bytes(const struct launch *l, uint32_t rows)
 {
-    return l->args->kind == GM_STEP_VALUE ? 4 * l->args[rows].number * l->args[rows + 1].number : 0;
+    return l->args->kind == GM_ARG_VALUE ? 4 * l->args[rows].number * l->args[rows + 1].number : 0;
 }
 
-static uint64_t attention_or_other_bytes(const struct launch *l)
+static uint64_t role_or_other_bytes(const struct launch *l)
 {
-    switch (l->step->kernel) {
-    case GM_KERNEL_tensor_attention:
-    case GM_KERNEL_tensor_attention_128:
-    case GM_KERNEL_tensor_attention_256:
-    case GM_KERNEL_tensor_attention_512:
-        return attention_bytes(l, 2, 4, 8) + argument_bytes(l, 5) + argument_bytes(l, 6);
-    case GM_KERNEL_tensor_attention_grad_q:
-    case GM_KERNEL_tensor_attention_grad_q_128:
-    case GM_KERNEL_tensor_attention_grad_q_256:
-    case GM_KERNEL_tensor_attention_grad_q_512:
+    const struct gm_matmul_args *x = matmul_of(l);
+    switch (gm_kernel_row(l->step->kernel)->role) {
+    case GM_ROLE_MATMUL:
+        return tensor_matmul_bytes(l);
+    case GM_ROLE_INT8_MATMUL:
+        return int8_matmul_bytes(l);
+    case GM_ROLE_THIN_MATMUL:
+        return value_bytes(l, x->a) + value_bytes(l, x->b) + value_bytes(l, x->end.y) +
+               epilogue_bytes(l, x->m.number, x->n.number);
+    case GM_ROLE_ATTENTION:
+        return attention_bytes(l, 2, 4, 8) + value_bytes(l, x->end.y) + value_bytes(l, x->end.copy);
+    case GM_ROLE_GRAD_Q:
         return attention_bytes(l, 8, 4, 12);
-    case GM_KERNEL_tensor_attention_grad_kv:
-    case GM_KERNEL_tensor_attention_grad_kv_128:
-    case GM_KERNEL_tensor_attention_grad_kv_256:
-    case GM_KERNEL_tensor_attention_grad_kv_512:
+    case GM_ROLE_GRAD_KV:
         return attention_bytes(l, 12, 4, 12);
+    default:
+        break;
+    }
+    switch (l->step->kernel) {
     case GM_KERNEL_attention_tile_heads:
         return attention_bytes(l, 4, 4, 0);
     case GM_KERNEL_attention_tile_grad_kv_64:
@@ -282,7 +295,7 @@ static uint64_t attention_or_other_bytes(const struct launch *l)
 
 static uint64_t launch_traffic_bytes(const struct launch *l)
 {
-    const struct gm_step_arg *a = l->args;
+    const struct gm_launch_arg *a = l->args;
     const uint64_t items = l->step->count * l->step->rows;
     switch (l->step->kernel) {
     case GM_KERNEL_tensor_operand:
@@ -305,22 +318,12 @@ static uint64_t launch_traffic_bytes(const struct launch *l)
         return l->step->rows * (argument_bytes(l, 0) + HASH_BYTES * l->step->count);
     case GM_KERNEL_hash_parents_tree:
         return l->step->rows * HASH_BYTES * (a[3].number + l->step->count);
-    case GM_KERNEL_tensor_matmul_128:
-    case GM_KERNEL_tensor_matmul_64:
-    case GM_KERNEL_tensor_matmul_warpgroups:
-        return tensor_matmul_bytes(l);
-    case GM_KERNEL_tensor_int8_128:
-    case GM_KERNEL_tensor_int8_64:
-        return int8_matmul_bytes(l);
     case GM_KERNEL_int8_codes_tile:
         return int8_quantize_bytes(l);
     case GM_KERNEL_int8_window_table:
     case GM_KERNEL_int8_window_weights:
     case GM_KERNEL_int8_window_codes_tile:
         return int8_window_bytes(l);
-    case GM_KERNEL_tensor_thin:
-        return argument_bytes(l, 0) + argument_bytes(l, 1) + argument_bytes(l, Y) +
-               epilogue_bytes(l, a[M].number, a[N].number);
     case GM_KERNEL_tensor_chunks_tree:
         return HASH_BYTES * a[3].number;
     case GM_KERNEL_matmul_totals:
@@ -335,25 +338,24 @@ static uint64_t launch_traffic_bytes(const struct launch *l)
     case GM_KERNEL_embedding_halves:
         return 8 * items;
     default:
-        return attention_or_other_bytes(l);
+        return role_or_other_bytes(l);
     }
 }
 
 static uint64_t hashed_bytes_of(const struct launch *l)
 {
-    const struct gm_step_arg *a = l->args;
+    const struct gm_launch_arg *a = l->args;
     switch (l->step->kernel) {
     case GM_KERNEL_hash_chunks_tree:
         return l->step->rows * a[4].number;
     case GM_KERNEL_tensor_map_hashes:
     case GM_KERNEL_tensor_map_hashes_codes:
         return 4 * a[12].number * a[13].number;
-    case GM_KERNEL_tensor_matmul_128:
-    case GM_KERNEL_tensor_int8_128:
-    case GM_KERNEL_tensor_thin:
-        return a[HASHES].kind == GM_STEP_U64 ? 0 : 4 * a[M].number * a[N].number;
     default:
-        return 0;
+        return gm_kernel_can(l->step->kernel, GM_CAN_HASH) &&
+                       !gm_arg_is_null(matmul_of(l)->end.hashes)
+                   ? 4 * matmul_of(l)->m.number * matmul_of(l)->n.number
+                   : 0;
     }
 }
 
@@ -368,32 +370,16 @@ static uint64_t attention_flops(const struct launch *l, uint64_t products)
 
 static uint64_t flops_of(const struct launch *l)
 {
-    switch (l->step->kernel) {
-    case GM_KERNEL_tensor_matmul_128:
-    case GM_KERNEL_tensor_matmul_64:
-    case GM_KERNEL_tensor_matmul_warpgroups: {
+    const struct gm_kernel_row *row = gm_kernel_row(l->step->kernel);
+    if (row->products != 0)
+        return attention_flops(l, row->products);
+    if (row->role == GM_ROLE_INT8_MATMUL)
+        return 2 * matmul_of(l)->m.number * matmul_of(l)->columns.number * int8_terms(l);
+    if (row->role == GM_ROLE_MATMUL || row->role == GM_ROLE_THIN_MATMUL) {
         const struct product p = product_of(l);
         return 2 * p.matrices * p.m * p.n * p.terms;
     }
-    case GM_KERNEL_tensor_attention:
-    case GM_KERNEL_tensor_attention_128:
-    case GM_KERNEL_tensor_attention_grad_q:
-    case GM_KERNEL_tensor_attention_grad_q_128:
-        return attention_flops(l, 3);
-    case GM_KERNEL_tensor_attention_grad_kv:
-        return attention_flops(l, 4);
-    case GM_KERNEL_tensor_attention_grad_kv_128:
-        return attention_flops(l, 5);
-    case GM_KERNEL_tensor_attention_256:
-    case GM_KERNEL_tensor_attention_grad_q_256:
-        return attention_flops(l, 9);
-    case GM_KERNEL_tensor_attention_grad_kv_256:
-        return attention_flops(l, 14);
-    case GM_KERNEL_tensor_attention_512:
-    case GM_KERNEL_tensor_attention_grad_q_512:
-        return attention_flops(l, 17);
-    case GM_KERNEL_tensor_attention_grad_kv_512:
-        return attention_flops(l, 26);
+    switch (l->step->kernel) {
     case GM_KERNEL_conv_64:
         return conv2d_flops(l);
     case GM_KERNEL_window_tiles:
@@ -417,11 +403,6 @@ static uint64_t flops_of(const struct launch *l)
     case GM_KERNEL_attention_tile_grad_kv_64:
     case GM_KERNEL_attention_tile_grad_kv_128:
         return attention_flops(l, 4);
-    case GM_KERNEL_tensor_int8_128:
-    case GM_KERNEL_tensor_int8_64:
-        return 2 * l->args[M].number * l->args[SEGMENTS].number * 4 * l->args[WORDS].number;
-    case GM_KERNEL_tensor_thin:
-        return 2 * l->args[M].number * l->args[N].number * l->args[WORDS].number;
     default: {
         /* Partial tiles cost as much as whole ones. */
         const uint64_t side = f32_tile_side(l->step->kernel);
@@ -453,7 +434,7 @@ struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tu
 {
     struct gm_steps steps;
     struct gm_cuda_fused fused;
-    if (gm_steps_init(&steps, plan, tuning, false, NULL) != GM_OK ||
+    if (gm_steps_init(&steps, plan, tuning, NULL) != GM_OK ||
         gm_cuda_fuse(&steps, tuning, options->tapped, &fused, NULL) != GM_OK)
         abort();
     struct traffic traffic = {.fused = fused.offsets != NULL,
@@ -463,12 +444,11 @@ struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tu
     for (uint32_t i = 0; i < steps.count; i++) {
         const struct gm_step *step = &steps.steps[fused.turns != NULL ? fused.turns[i].step : i];
         const bool joins = fused.turns != NULL && fused.turns[i].joins;
-        const uint64_t rows_max =
-            gm_u64_min(gm_step_rows_max(&steps, step, tuning), GM_CUDA_GRID_ROWS_MAX);
+        const struct gm_cuda_launch launch = gm_cuda_launch_of(tuning, step, NULL);
         launch_add(&traffic,
                    &(struct launch){plan->program, &plan->program->nodes[step->node], step,
                                     &steps.args[step->arg_first]},
-                   joins ? 0 : gm_u64_divide_up(step->rows, rows_max), options);
+                   joins ? 0 : gm_cuda_launch_count(&launch), options);
     }
     /* Further batches scan the f32 outputs for NaN. */
     for (uint32_t j = 0, members = 0; j < plan->task->output_count; j++) {
@@ -492,8 +472,7 @@ struct gm_tuning traffic_tuning(enum gm_profile profile)
     return (struct gm_tuning){.kind = GM_TUNING_GPU,
                               .compute_units = hopper ? 132 : 128,
                               .tensor = gm_profile_tc(profile),
-                              .warpgroups =
-                                  hopper ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER,
+                              .architecture = hopper ? 90 : 89,
                               .int8 = GM_INT8_MMA};
 }
 

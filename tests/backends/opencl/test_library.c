@@ -98,23 +98,11 @@ Test(opencl_library, keeps_a_processor_to_the_threads_that_are_allowed)
     device->ops->close(device);
 }
 
-static bool runs_by_cuda_alone(int kernel)
-{
-    switch (kernel) {
-#define GM_GROUP_ROW(name, items) case GM_KERNEL_##name:
-#include "kernels/tensor.def"
-#undef GM_GROUP_ROW
-        return true;
-    default:
-        return false;
-    }
-}
-
 /* Every kernel that a program can be lowered to here has text, and the text is whole. */
 Test(opencl_library, carries_the_text_of_every_kernel)
 {
     for (int k = 0; k < GM_KERNEL_ALL_COUNT; k++) {
-        if (runs_by_cuda_alone(k))
+        if (gm_kernel_is_tensor(k) || k == GM_KERNEL_library_matmul)
             continue;
         struct gm_buf text;
         struct gm_error err = {0};

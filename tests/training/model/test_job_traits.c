@@ -31,6 +31,7 @@ static const struct {
     SINCE(3, records_prompting),
     SINCE(3, passes_prompt_rules_on),
     SINCE(3, keeps_adapter_unmerged),
+    SINCE(4, keeps_types_under_fast),
 };
 
 Test(job_traits, each_version_has_the_traits_that_it_was_released_with)

@@ -11,56 +11,12 @@
 
 enum { SCRATCH_ALIGN_BYTES = GM_PLAN_ALIGN_BYTES };
 
-static const char *const KERNEL_NAMES[GM_KERNEL_ALL_COUNT] = {
-#define GM_KERNEL_ROW(name, ...) [GM_KERNEL_##name] = "gm_k_" #name,
-#include "kernels/kernels.def"
-#undef GM_KERNEL_ROW
-#define GM_GROUP_ROW(name, items) [GM_KERNEL_##name] = "gm_k_" #name,
-#include "kernels/groups.def"
-#include "kernels/tensor.def"
-#include "kernels/vector.def"
-#undef GM_GROUP_ROW
-};
-
-static const unsigned GROUP_ITEMS[GM_KERNEL_ALL_COUNT] = {
-#define GM_GROUP_ROW(name, items) [GM_KERNEL_##name] = (items),
-#include "kernels/groups.def"
-#include "kernels/tensor.def"
-#include "kernels/vector.def"
-#undef GM_GROUP_ROW
-    [GM_KERNEL_BEFORE_GROUPS] = 0, /* so that the list is never empty */
-};
-
 static gm_lower_rule *const RULES[GM_OP_LIMIT] = {
 #define GM_OP(number, NAME, name) [number] = gm_lower_##name,
 #include "foundations/tensors/op.def"
 #include "foundations/tensors/op_plan.def"
 #undef GM_OP
 };
-
-const char *gm_kernel_name(enum gm_kernel kernel)
-{
-    assert(kernel < GM_KERNEL_ALL_COUNT);
-    return KERNEL_NAMES[kernel];
-}
-
-unsigned gm_kernel_group_items(enum gm_kernel kernel)
-{
-    assert(kernel < GM_KERNEL_ALL_COUNT);
-    return GROUP_ITEMS[kernel];
-}
-
-/* Each list begins with the kernel that is named here. */
-bool gm_kernel_is_for(enum gm_kernel kernel, const struct gm_tuning *tuning)
-{
-    if (kernel >= GM_KERNEL_vector_pack_rows)
-        return tuning->kind == GM_TUNING_VECTOR;
-    if (kernel >= GM_KERNEL_tensor_chunks_tree && tuning->int8 == GM_INT8_MMA)
-        return true;
-    if (kernel >= GM_KERNEL_tensor_operand)
-        return tuning->tensor != 0 && kernel < GM_KERNEL_tensor_int8_128;
-    return kernel < GM_KERNEL_COUNT || tuning->kind == GM_TUNING_GPU;
-}
 
 uint32_t gm_lower_weights_format(enum gm_dtype dtype)
 {
@@ -166,22 +122,31 @@ static void append(struct gm_lowering *l, struct gm_launch_arg arg)
     l->open->args[l->open->arg_count++] = arg;
 }
 
+struct gm_launch_arg gm_lower_input(const struct gm_lowering *l, uint32_t input)
+{
+    return l->widened && input == 1 ? gm_arg_scratch(l->widened_at)
+                                    : (struct gm_launch_arg){.kind = GM_ARG_INPUT, .number = input};
+}
+
+void gm_lower_fields(struct gm_lowering *l, const void *args, size_t size_bytes)
+{
+    for (size_t i = 0; i < size_bytes / sizeof(struct gm_launch_arg); i++)
+        append(l, ((const struct gm_launch_arg *)args)[i]);
+}
+
 void gm_lower_in(struct gm_lowering *l, uint32_t input)
 {
-    if (l->widened && input == 1)
-        gm_lower_scratch(l, l->widened_at);
-    else
-        append(l, (struct gm_launch_arg){.kind = GM_ARG_INPUT, .number = input});
+    append(l, gm_lower_input(l, input));
 }
 
 void gm_lower_out(struct gm_lowering *l, uint32_t output)
 {
-    append(l, (struct gm_launch_arg){.kind = GM_ARG_OUTPUT, .number = output});
+    append(l, gm_arg_output(output));
 }
 
 void gm_lower_scratch(struct gm_lowering *l, uint64_t offset_bytes)
 {
-    append(l, (struct gm_launch_arg){.kind = GM_ARG_SCRATCH, .number = offset_bytes});
+    append(l, gm_arg_scratch(offset_bytes));
 }
 
 void gm_lower_roots(struct gm_lowering *l)
@@ -196,12 +161,12 @@ void gm_lower_u64(struct gm_lowering *l, uint64_t value)
 
 void gm_lower_u32(struct gm_lowering *l, uint32_t value)
 {
-    append(l, (struct gm_launch_arg){.kind = GM_ARG_U32, .number = value});
+    append(l, gm_arg_u32(value));
 }
 
 void gm_lower_f32(struct gm_lowering *l, float value)
 {
-    append(l, (struct gm_launch_arg){.kind = GM_ARG_F32, .f32 = value});
+    append(l, gm_arg_f32(value));
 }
 
 void gm_lower_attr_f32(struct gm_lowering *l, uint32_t attr)

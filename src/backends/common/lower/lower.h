@@ -12,13 +12,17 @@
 enum { GM_LAUNCHES_MAX = 20 }; /* of one operation */
 
 enum gm_launch_arg_kind {
-    GM_ARG_INPUT,   /* pointer: the node's input `number` */
-    GM_ARG_OUTPUT,  /* pointer: the node's output `number` */
-    GM_ARG_SCRATCH, /* pointer: `number` bytes into the scratch memory */
-    GM_ARG_ROOTS,   /* pointer: the roots of the trace (lower_hash.h); of no operation */
-    GM_ARG_U64,
+    GM_ARG_U64, /* Its zero is also the null pointer. */
     GM_ARG_U32,
     GM_ARG_F32,
+    GM_ARG_SCRATCH, /* pointer: `number` bytes into the scratch memory */
+    GM_ARG_ROOTS,   /* pointer: `number` bytes into the roots of the trace (lower_hash.h) */
+    /* The launches of an operation name its tensors in this way... */
+    GM_ARG_INPUT,  /* pointer: the node's input `number` */
+    GM_ARG_OUTPUT, /* pointer: the node's output `number` */
+    /* ...and the steps of a program (steps.h) in this. */
+    GM_ARG_VALUE,  /* pointer: value `number` of the program */
+    GM_ARG_FAULTS, /* pointer: the fault words */
 };
 
 struct gm_launch_arg {
@@ -28,6 +32,35 @@ struct gm_launch_arg {
         float f32;
     };
 };
+
+#define GM_FIELD(type, name) struct gm_launch_arg name;
+#include "kernels/arguments.def"
+#undef GM_FIELD
+
+static inline bool gm_arg_is_null(struct gm_launch_arg arg)
+{
+    return arg.kind == GM_ARG_U64;
+}
+
+static inline struct gm_launch_arg gm_arg_u32(uint64_t number)
+{
+    return (struct gm_launch_arg){.kind = GM_ARG_U32, .number = (uint32_t)number};
+}
+
+static inline struct gm_launch_arg gm_arg_f32(float x)
+{
+    return (struct gm_launch_arg){.kind = GM_ARG_F32, .f32 = x};
+}
+
+static inline struct gm_launch_arg gm_arg_scratch(uint64_t offset_bytes)
+{
+    return (struct gm_launch_arg){.kind = GM_ARG_SCRATCH, .number = offset_bytes};
+}
+
+static inline struct gm_launch_arg gm_arg_output(uint32_t output)
+{
+    return (struct gm_launch_arg){.kind = GM_ARG_OUTPUT, .number = output};
+}
 
 /* `rows` by `count` work-items: id 0 runs below count, id 1 below rows. Of a group kernel: as many
    groups. Neither is 0. */
@@ -54,6 +87,11 @@ void gm_lower(const struct gm_node *node, const struct gm_tensor_desc *values,
 /* The same for a device with group kernels, which give the same bits sooner. */
 void gm_lower_tuned(const struct gm_tuning *tuning, const struct gm_node *node,
                     const struct gm_tensor_desc *values, struct gm_lowered *out);
+
+/* Makes a copy of a node, and one of the tuning, what fast/1 lowers. Other profiles change
+   neither. */
+void gm_lower_fast_apply(struct gm_tuning *tuning, struct gm_node *node,
+                         const struct gm_tensor_desc *values);
 
 /* Indices that come from outside must be looked at before an operation reads by them: every element
    of input `input` is below `limit`, or is `exception` when that is not 0. */

@@ -127,7 +127,8 @@ bool gm_lower_is_few_rows(const struct gm_tuning *tuning, const struct gm_node *
                           const struct gm_tensor_desc *values)
 {
     if (node->op != GM_OP_MATMUL || tuning->kind != GM_TUNING_GPU || node->tc == 0 ||
-        node->tc != tuning->tensor || node->attrs[0] != 0 || node->attrs[2] != 0)
+        node->tc != tuning->tensor || node->attrs[0] != 0 || node->attrs[2] != 0 ||
+        !gm_kernel_is_for(GM_KERNEL_tensor_experts, tuning))
         return false;
     const struct gm_tensor_desc *w = &values[node->inputs[1]], *y = &values[node->output_first];
     const uint64_t segments = gm_lower_segments(gm_tensor_cols(&values[node->inputs[0]]));

@@ -41,6 +41,9 @@ bool gm_lower_is_matvec(const struct gm_tuning *tuning, const struct gm_node *no
                         const struct gm_tensor_desc *values);
 gm_lower_gpu_rule gm_lower_matvec; /* of such a node */
 
+/* A matmul in f32, by the vendor's library. */
+gm_lower_gpu_rule gm_lower_library_matmul;
+
 /* On tensor cores, of nodes whose products they add up. */
 gm_lower_gpu_rule gm_lower_gpu_tensor_matmul;
 gm_lower_gpu_rule gm_lower_gpu_tensor_attention;
@@ -56,11 +59,22 @@ uint64_t gm_lower_gpu_operand(struct gm_lowering *l, const struct gm_lower_gpu_o
 /* Of a row of so many terms: rows are whole blocks of 32, +0 behind the last. */
 uint64_t gm_lower_gpu_words(uint64_t terms);
 
-/* An argument of a kernel for tensor cores: an input where it is `there`, or else null. */
-void gm_lower_gpu_optional(struct gm_lowering *l, bool there, uint32_t input);
-/* Whether tensor cores get these weights of a matmul, which are not f32, without slices. */
+/* Whether tensor cores get the weights of this matmul, which are not f32, without slices. */
 bool gm_lower_gpu_takes_whole(const struct gm_tuning *tuning, const struct gm_node *node,
-                              const struct gm_tensor_desc *weights);
+                              const struct gm_tensor_desc *values);
+
+/* A kernel of kernels/tensor.def, its tiles for one result, and the time of the whole launch. */
+struct gm_lower_gpu_tiles {
+    enum gm_kernel kernel;
+    uint64_t count;
+    double cost;
+};
+/* Chooses the cheapest matmul of a role that `can` what is asked, for `count` results (m, n) of so
+   many terms. If the device has none, this names one that gm_lower_tuned then does without. */
+struct gm_lower_gpu_tiles gm_lower_gpu_tiles_choose(const struct gm_tuning *tuning,
+                                                    enum gm_kernel_role role, unsigned can,
+                                                    uint64_t m, uint64_t n, uint64_t count,
+                                                    uint64_t terms);
 
 /* A product of such operands: a (batch, m, k), or one for all, and b (batch, n, k). */
 struct gm_lower_gpu_cores {

@@ -1,8 +1,8 @@
 /* Attention on GPUs: tiles of 64 queries by 64 keys, as kernels/groups/attention.h says, and 64 or
-   128 dimensions of a head at a time. On tensor cores 128 queries by 64 keys, heads of up to 512
-   dimensions (src/backends/cuda/kernels/tensor_attention.cu). */
+   128 dimensions of a head at a time. On tensor cores, kernels/tensor.def gives the tiles. */
 #include "backends/common/lower/lower_gpu.h"
 
+#include "foundations/base/mem.h"
 #include "kernels/num/dot.h"
 #include "kernels/num/sum.h"
 
@@ -17,12 +17,8 @@ enum {
     ITEMS = 256,             /* elements of one group of attention_tile_heads */
     BLOCKS_MAX = 32,         /* of the Sum rule along T: one level above the first */
     COUNT_MAX = 1 << 30,
-    TENSOR_DIM = 64, /* of a panel */
-    TENSOR_PANELS_MAX = 8,
-    TENSOR_EIGHT = 8,  /* dimensions that are fetched together */
-    TENSOR_ROWS = 128, /* queries or keys of a group */
+    TENSOR_EIGHT = 8, /* dimensions that are fetched together */
     TENSOR_WARPS = 8,
-    TENSOR_FIRST = 2, /* GM_TA_FIRST of tensor_attention_tile.h */
 };
 
 struct shape {
@@ -154,14 +150,9 @@ static struct heads heads_new(struct gm_lowering *l, const struct shape *s)
     return h;
 }
 
-static void append_heads(struct gm_lowering *l, const struct heads *h)
+static struct gm_launch_arg heads_arg(const struct heads *h, uint32_t i)
 {
-    for (uint32_t i = 0; i < 2; i++) {
-        if (h->shared)
-            gm_lower_scratch(l, h->part[i]);
-        else
-            gm_lower_out(l, 1 + i);
-    }
+    return h->shared ? gm_arg_scratch(h->part[i]) : gm_arg_output(1 + i);
 }
 
 static void lower_heads(struct gm_lowering *l, const struct shape *s, const struct heads *h)
@@ -196,8 +187,9 @@ static void lower_grad_kv(struct gm_lowering *l, const struct shape *s, struct c
                     chunks.narrow ? GM_KERNEL_attention_tile_grad_kv_64
                                   : GM_KERNEL_attention_tile_grad_kv_128,
                     s->tiles, s->batch * s->heads * chunks.count);
+    const struct gm_launch_arg results[] = {heads_arg(&heads, 0), heads_arg(&heads, 1)};
     gm_lower_attention_grad_inputs(l, dots);
-    append_heads(l, &heads);
+    gm_lower_fields(l, results, sizeof results);
     append_tile_shape(l, s, firsts);
     lower_heads(l, s, &heads);
 }
@@ -217,144 +209,111 @@ bool gm_lower_gpu_attention_grad(const struct gm_tuning *tuning, struct gm_lower
 
 /* ---- on tensor cores ---- */
 
-/* The kernels for heads of up to so many panels, of which a group makes some. */
-struct tensor_kernels {
-    uint64_t panels, made;
-    enum gm_kernel forward, grad_q, grad_kv;
-};
-
-static const struct tensor_kernels TENSOR_KERNELS[] = {
-    {1, 1, GM_KERNEL_tensor_attention, GM_KERNEL_tensor_attention_grad_q,
-     GM_KERNEL_tensor_attention_grad_kv},
-    {2, 2, GM_KERNEL_tensor_attention_128, GM_KERNEL_tensor_attention_grad_q_128,
-     GM_KERNEL_tensor_attention_grad_kv_128},
-    {4, 1, GM_KERNEL_tensor_attention_256, GM_KERNEL_tensor_attention_grad_q_256,
-     GM_KERNEL_tensor_attention_grad_kv_256},
-    {TENSOR_PANELS_MAX, 2, GM_KERNEL_tensor_attention_512, GM_KERNEL_tensor_attention_grad_q_512,
-     GM_KERNEL_tensor_attention_grad_kv_512},
-};
-
-static uint64_t panels_of(const struct shape *s)
+/* Returns the role's kernel for the narrowest heads that hold these, and of several the fastest. It
+   returns 0 if there is none. The denominator is at most two levels of the Sum rule. */
+static enum gm_kernel tensor_choose(const struct gm_tuning *tuning, enum gm_kernel_role role,
+                                    const struct shape *s)
 {
-    return (s->head_dim + TENSOR_DIM - 1) / TENSOR_DIM;
+    enum gm_kernel best = 0;
+    if (s->batch == 0 || s->t_count == 0 || s->head_dim == 0 || s->head_dim % TENSOR_EIGHT != 0 ||
+        gm_lower_blocks(s->t_count) > GM_SUM_BLOCK || s->heads * s->head_dim > COUNT_MAX ||
+        s->batch * s->t_count > COUNT_MAX)
+        return 0;
+    for (enum gm_kernel kernel = GM_KERNEL_TENSOR_FIRST; kernel < GM_KERNEL_TENSOR_END; kernel++) {
+        const struct gm_kernel_row *row = gm_kernel_row(kernel), *old = gm_kernel_row(best);
+        if (row->role != role || row->dims < s->head_dim || !gm_kernel_is_for(kernel, tuning))
+            continue;
+        if (kernel == tuning->preferred)
+            return kernel;
+        if (best == 0 || row->dims < old->dims || (row->dims == old->dims && row->rate > old->rate))
+            best = kernel;
+    }
+    return best;
 }
 
-/* The denominator is at most two levels of the Sum rule. */
-static bool fits_tensor(const struct shape *s)
-{
-    return s->batch > 0 && s->t_count > 0 && s->head_dim > 0 && s->head_dim % TENSOR_EIGHT == 0 &&
-           panels_of(s) <= TENSOR_PANELS_MAX && gm_lower_blocks(s->t_count) <= GM_SUM_BLOCK &&
-           s->heads * s->head_dim <= COUNT_MAX && s->batch * s->t_count <= COUNT_MAX;
-}
-
-static const struct tensor_kernels *tensor_kernels_of(const struct shape *s)
-{
-    const struct tensor_kernels *kernels = TENSOR_KERNELS;
-    while (kernels->panels < panels_of(s))
-        kernels++;
-    return kernels;
-}
-
-static uint64_t tensor_blocks(const struct shape *s)
-{
-    return (s->t_count + TENSOR_ROWS - 1) / TENSOR_ROWS;
-}
-
-static uint64_t lower_rows(struct gm_lowering *l, const struct shape *s, uint32_t input)
+static struct gm_launch_arg lower_rows(struct gm_lowering *l, const struct shape *s, uint32_t input)
 {
     const uint64_t cols = gm_tensor_cols(l->inputs[input]);
     const struct gm_lower_gpu_operand rows = {input, cols, 1, s->batch * s->t_count, cols, 0, cols};
-    return gm_lower_gpu_operand(l, &rows);
+    return gm_arg_scratch(gm_lower_gpu_operand(l, &rows));
+}
+
+/* Packs q, k and v, and returns the arguments that all passes have. */
+static struct gm_attention_args tensor_args_lower(struct gm_lowering *l, const struct shape *s)
+{
+    struct gm_attention_args args = {.t_count = gm_arg_u32(s->t_count),
+                                     .heads = gm_arg_u32(s->heads),
+                                     .kv_heads = gm_arg_u32(s->kv_heads),
+                                     .dims = gm_arg_u32(s->head_dim),
+                                     .causal = gm_arg_u32(l->node->attrs[CAUSAL] != 0),
+                                     .scale = gm_arg_f32(gm_attr_to_f32(l->node->attrs[SCALE]))};
+    args.q = lower_rows(l, s, 0);
+    args.k = lower_rows(l, s, 1);
+    args.v = lower_rows(l, s, 2);
+    if (gm_node_has_first(l->node))
+        args.first = gm_lower_input(l, l->node->input_count - 1);
+    return args;
 }
 
 static void tensor_launch(struct gm_lowering *l, const struct shape *s, enum gm_kernel kernel,
-                          uint64_t results)
+                          const struct gm_attention_args *args)
 {
-    const uint64_t made = tensor_kernels_of(s)->made, groups = (panels_of(s) + made - 1) / made;
-    gm_lower_launch(l, kernel, tensor_blocks(s), s->batch * s->heads * groups * results);
-}
-
-/* The operand `first`, null where there is none, and the shape. */
-static void append_tensor_shape(struct gm_lowering *l, const struct shape *s)
-{
-    gm_lower_gpu_optional(l, gm_node_has_first(l->node), l->node->input_count - 1);
-    gm_lower_u32(l, (uint32_t)s->t_count);
-    gm_lower_u32(l, (uint32_t)s->heads);
-    gm_lower_u32(l, (uint32_t)s->kv_heads);
-    gm_lower_u32(l, (uint32_t)s->head_dim);
-    gm_lower_u32(l,
-                 (gm_node_has_first(l->node) ? TENSOR_FIRST : 0) | (l->node->attrs[CAUSAL] != 0));
-    gm_lower_attr_f32(l, SCALE);
+    const struct gm_kernel_row *row = gm_kernel_row(kernel);
+    gm_lower_launch(l, kernel, gm_u64_divide_up(s->t_count, row->rows),
+                    s->batch * s->heads * gm_u64_divide_up(s->head_dim, row->cols) * row->passes);
+    gm_lower_fields(l, args, sizeof *args);
 }
 
 bool gm_lower_gpu_tensor_attention(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     const struct shape s = shape_of(l);
-    uint64_t rows[3];
-    (void)tuning;
-    if (!fits_tensor(&s))
+    const enum gm_kernel kernel = tensor_choose(tuning, GM_ROLE_ATTENTION, &s);
+    if (kernel == 0)
         return false;
-    for (uint32_t i = 0; i < 3; i++)
-        rows[i] = lower_rows(l, &s, i);
-    tensor_launch(l, &s, tensor_kernels_of(&s)->forward, 1);
-    for (uint32_t i = 0; i < 3; i++)
-        gm_lower_scratch(l, rows[i]);
-    gm_lower_out(l, 1);
-    gm_lower_out(l, 2);
-    gm_lower_out(l, 0);
-    gm_lower_u64(l, 0); /* no copy in bf16 */
-    append_tensor_shape(l, &s);
+    struct gm_attention_args args = tensor_args_lower(l, &s);
+    args.end.y = gm_arg_output(0);
+    args.m = gm_arg_output(1);
+    args.l = gm_arg_output(2);
+    tensor_launch(l, &s, kernel, &args);
     return true;
 }
 
-/* q, k, v and do as operands, then m, l and the dots. */
-static void append_tensor_inputs(struct gm_lowering *l, const uint64_t rows[4], uint64_t dots)
+/* Finds where the queries that see each block of keys end. */
+static struct gm_launch_arg lower_tensor_ends(struct gm_lowering *l, const struct shape *s)
 {
-    for (uint32_t i = 0; i < 4; i++)
-        gm_lower_scratch(l, rows[i]);
-    gm_lower_in(l, 4);
-    gm_lower_in(l, 5);
-    gm_lower_scratch(l, dots);
-}
-
-/* Where the queries that see each block of keys end. Without `first` nothing reads it. */
-static uint64_t lower_tensor_ends(struct gm_lowering *l, const struct shape *s)
-{
-    if (!gm_node_has_first(l->node))
-        return 0;
-    const uint64_t ends = gm_lower_scratch_new(l, s->batch * tensor_blocks(s));
-    gm_lower_launch(l, GM_KERNEL_tensor_attention_ends,
-                    (tensor_blocks(s) + TENSOR_WARPS - 1) / TENSOR_WARPS, s->batch);
+    const enum gm_kernel kernel = GM_KERNEL_tensor_attention_ends;
+    const uint64_t blocks = gm_u64_divide_up(s->t_count, gm_kernel_row(kernel)->rows);
+    const uint64_t ends = gm_lower_scratch_new(l, s->batch * blocks);
+    gm_lower_launch(l, kernel, gm_u64_divide_up(blocks, TENSOR_WARPS), s->batch);
     gm_lower_in(l, l->node->input_count - 1);
     gm_lower_scratch(l, ends);
     gm_lower_u32(l, (uint32_t)s->t_count);
-    return ends;
+    return gm_arg_scratch(ends);
 }
 
 bool gm_lower_gpu_tensor_attention_grad(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
-    static const uint32_t inputs[4] = {0, 1, 2, 6};
+    enum { M = 4, L, D_O }; /* among the inputs */
     const struct shape s = shape_of(l);
-    uint64_t rows[4];
-    (void)tuning;
-    if (!fits_tensor(&s))
+    const enum gm_kernel grad_q = tensor_choose(tuning, GM_ROLE_GRAD_Q, &s);
+    const enum gm_kernel grad_kv = tensor_choose(tuning, GM_ROLE_GRAD_KV, &s);
+    if (grad_q == 0 || grad_kv == 0)
         return false;
-    const struct tensor_kernels *kernels = tensor_kernels_of(&s);
     const uint64_t dots = gm_lower_scratch_new(l, s.batch * s.heads * s.t_count);
     lower_dots(l, &s, dots);
-    for (uint32_t i = 0; i < 4; i++)
-        rows[i] = lower_rows(l, &s, inputs[i]);
-    tensor_launch(l, &s, kernels->grad_q, 1);
-    append_tensor_inputs(l, rows, dots);
-    gm_lower_out(l, 0);
-    append_tensor_shape(l, &s);
-    const uint64_t ends = lower_tensor_ends(l, &s);
+    struct gm_attention_args args = tensor_args_lower(l, &s);
+    args.d_o = lower_rows(l, &s, D_O);
+    args.m = gm_lower_input(l, M);
+    args.l = gm_lower_input(l, L);
+    args.dots = gm_arg_scratch(dots);
+    args.end.y = gm_arg_output(0);
+    tensor_launch(l, &s, grad_q, &args);
+    if (gm_node_has_first(l->node))
+        args.ends = lower_tensor_ends(l, &s);
     const struct heads heads = heads_new(l, &s);
-    tensor_launch(l, &s, kernels->grad_kv, kernels->panels > 1 ? 2 : 1); /* dk and dv apart */
-    append_tensor_inputs(l, rows, dots);
-    gm_lower_scratch(l, ends);
-    append_heads(l, &heads);
-    append_tensor_shape(l, &s);
+    args.end.y = heads_arg(&heads, 0);
+    args.dv = heads_arg(&heads, 1);
+    tensor_launch(l, &s, grad_kv, &args);
     lower_heads(l, &s, &heads);
     return true;
 }

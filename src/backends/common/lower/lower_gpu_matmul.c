@@ -189,11 +189,16 @@ static void lower_split(struct gm_lowering *l, const struct product *p, enum gm_
     }
 }
 
+static bool fits(const struct product *p)
+{
+    return p->m > 0 && p->n > 0 && p->k > 0 && p->batch > 0 && p->m <= SIZE_MAX_EXACT &&
+           p->n <= SIZE_MAX_EXACT && p->k <= SIZE_MAX_EXACT;
+}
+
 bool gm_lower_gpu_matmul(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     struct product p = product_of(l);
-    if (p.m == 0 || p.n == 0 || p.k == 0 || p.batch == 0 || p.m > SIZE_MAX_EXACT ||
-        p.n > SIZE_MAX_EXACT || p.k > SIZE_MAX_EXACT)
+    if (!fits(&p))
         return false;
     struct choice c = choose(&p, tuning);
     enum gm_kernel kernel = c.tile->kernels[(p.trans_a ? 2 : 0) + (p.trans_b ? 1 : 0)];
@@ -207,6 +212,27 @@ bool gm_lower_gpu_matmul(const struct gm_tuning *tuning, struct gm_lowering *l)
     append_shape(l, &p, p.bias);
     gm_lower_u32(l, 0);
     gm_lower_u32(l, 0);
+    return true;
+}
+
+bool gm_lower_library_matmul(const struct gm_tuning *tuning, struct gm_lowering *l)
+{
+    const struct product p = product_of(l);
+    (void)tuning;
+    if (!fits(&p))
+        return false;
+    const struct gm_matmul_args args = {.end.y = gm_arg_output(0),
+                                        .a = gm_lower_input(l, 0),
+                                        .b = gm_lower_input(l, 1),
+                                        .m = gm_arg_u32(p.m),
+                                        .n = gm_arg_u32(p.n),
+                                        .k = gm_arg_u32(p.k),
+                                        .flags =
+                                            gm_arg_u32((p.trans_a ? GM_MATMUL_TURNED_LEFT : 0) |
+                                                       (p.trans_b ? 0 : GM_MATMUL_TURNED_RIGHT))};
+    gm_lower_launch(l, GM_KERNEL_library_matmul, 1, p.batch);
+    gm_lower_fields(l, &args, sizeof args);
+    gm_lower_matmul_bias(l);
     return true;
 }
 

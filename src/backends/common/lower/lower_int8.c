@@ -28,28 +28,15 @@ uint64_t gm_lower_int8_operand_words(uint64_t lines, uint64_t terms)
     return gm_int8_scales_at(lines, blocks, blocks);
 }
 
-static double tiles_cost(const struct gm_tuning *tuning, uint64_t m, uint64_t n, uint64_t side,
-                         double rate)
-{
-    return gm_lower_gpu_tiles_cost(side * side, rate,
-                                   gm_u64_divide_up(m, side) * gm_u64_divide_up(n, side), 1,
-                                   gm_u64_max(tuning->compute_units, 1));
-}
-
-static struct tile tile_choose(const struct gm_tuning *tuning, const struct product *p, uint64_t n)
+static struct tile tile_choose(const struct gm_tuning *tuning)
 {
     if (tuning->kind == GM_TUNING_PLAIN)
         return (struct tile){GM_KERNEL_int8_matmul, 0};
     if (tuning->kind == GM_TUNING_VECTOR)
         return (struct tile){GM_KERNEL_vector_int8_matmul, 32};
-    if (tuning->int8 != GM_INT8_MMA)
-        return (struct tile){tuning->int8 == GM_INT8_DOTS ? GM_KERNEL_int8_matmul_dots
-                                                          : GM_KERNEL_int8_matmul_floats,
-                             64};
-    return (p->flags & (GM_INT8_SPLIT | GM_INT8_INDIRECT)) == 0 &&
-                   tiles_cost(tuning, p->m, n, 128, 1.0) <= tiles_cost(tuning, p->m, n, 64, 0.6)
-               ? (struct tile){GM_KERNEL_tensor_int8_128, 128}
-               : (struct tile){GM_KERNEL_tensor_int8_64, 64};
+    return (struct tile){tuning->int8 == GM_INT8_DOTS ? GM_KERNEL_int8_matmul_dots
+                                                      : GM_KERNEL_int8_matmul_floats,
+                         64};
 }
 
 /* Quantizes the rows [first, first + count) of an input, or if `turned` its columns, into scratch
@@ -181,13 +168,37 @@ static struct product product_of(const struct gm_tuning *tuning, const struct gm
     return p;
 }
 
-/* Adds the launch that multiplies one slice. The tensor core kernels take the same arguments as the
-   bf16 tensor core matmuls, so that the same fusions apply to both. */
+static void tensor_matmul_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
+                                const struct product *p, uint64_t first, uint64_t count)
+{
+    const struct gm_lower_gpu_tiles tiles = gm_lower_gpu_tiles_choose(
+        tuning, GM_ROLE_INT8_MATMUL,
+        p->flags & (GM_INT8_SPLIT | GM_INT8_INDIRECT) ? GM_CAN_SPLIT : 0, p->m, count, 1, 1);
+    struct gm_matmul_args args = {.end.y = p->flags & GM_INT8_SPLIT ? gm_arg_scratch(p->parts)
+                                                                    : gm_arg_output(0),
+                                  .a = gm_arg_scratch(p->left),
+                                  .b = gm_arg_scratch(p->right),
+                                  .m = gm_arg_u32(p->m),
+                                  .n = gm_arg_u32(p->n),
+                                  .k = gm_arg_u32(p->k),
+                                  .flags = gm_arg_u32(p->flags),
+                                  .first = gm_arg_u32(first),
+                                  .columns = gm_arg_u32(count)};
+    if (p->flags & GM_INT8_BIAS)
+        args.end.bias = gm_lower_input(l, 2);
+    gm_lower_launch(l, tiles.kernel, tiles.count, segment_count(p));
+    gm_lower_fields(l, &args, sizeof args);
+}
+
+/* Adds the launch that multiplies one slice. */
 static void matmul_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
                          const struct product *p, uint64_t first, uint64_t count)
 {
-    const struct tile tile = tile_choose(tuning, p, count);
-    const bool mma = tuning->kind == GM_TUNING_GPU && tuning->int8 == GM_INT8_MMA;
+    if (tuning->kind == GM_TUNING_GPU && tuning->int8 == GM_INT8_MMA) {
+        tensor_matmul_lower(tuning, l, p, first, count);
+        return;
+    }
+    const struct tile tile = tile_choose(tuning);
     if (tile.side == 0)
         gm_lower_launch(l, tile.kernel, count, p->m);
     else
@@ -200,14 +211,10 @@ static void matmul_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
         gm_lower_in(l, 2);
     else
         gm_lower_scratch(l, p->right); /* an unread placeholder for the bias */
-    if (mma)
-        gm_lower_u64(l, 0); /* no tensor is added to the result */
     if (p->flags & GM_INT8_SPLIT)
         gm_lower_scratch(l, p->parts);
     else
         gm_lower_out(l, 0);
-    for (int i = 0; mma && i < 2; i++)
-        gm_lower_u64(l, 0); /* the result gets no bf16 copy, and is not hashed */
     const uint64_t words = gm_u64_divide_up(p->k, GM_INT8_BLOCK) * GM_INT8_WORDS;
     const uint64_t numbers[] = {p->m, p->n, words, p->flags, count, first};
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)

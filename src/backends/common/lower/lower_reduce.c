@@ -42,7 +42,13 @@ void gm_lower_matmul(struct gm_lowering *l)
                                 p.a.size, p.b.row, p.b.col, p.b.size};
     for (uint32_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         gm_lower_u64(l, numbers[i]);
-    if (!p.has_bias)
+    gm_lower_matmul_bias(l);
+}
+
+void gm_lower_matmul_bias(struct gm_lowering *l)
+{
+    const uint64_t n = gm_tensor_cols(l->outputs);
+    if (l->node->input_count < 3)
         return;
     gm_lower_launch(l, GM_KERNEL_add_row, n, gm_tensor_rows(&l->outputs[0]));
     gm_lower_out(l, 0);

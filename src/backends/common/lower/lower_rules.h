@@ -56,6 +56,9 @@ uint32_t gm_lower_weights_format(enum gm_dtype dtype);
 
 /* Opens a launch; the calls below append its arguments in order. */
 void gm_lower_launch(struct gm_lowering *l, enum gm_kernel kernel, uint64_t count, uint64_t rows);
+/* A kernel with a role gets all fields of its struct (kernels/arguments.def) at once. */
+void gm_lower_fields(struct gm_lowering *l, const void *args, size_t size_bytes);
+struct gm_launch_arg gm_lower_input(const struct gm_lowering *l, uint32_t input);
 void gm_lower_in(struct gm_lowering *l, uint32_t input);
 void gm_lower_out(struct gm_lowering *l, uint32_t output);
 void gm_lower_scratch(struct gm_lowering *l, uint64_t offset_bytes);
@@ -86,6 +89,8 @@ void gm_lower_totals(struct gm_lowering *l, uint64_t part, uint64_t segments, ui
                      uint32_t output);
 /* What an adamw node's kernel needs of its scalars; returns the offset in scratch memory. */
 uint64_t gm_lower_adamw_constants(struct gm_lowering *l);
+/* Adds a matmul's bias to output 0, if it has one. */
+void gm_lower_matmul_bias(struct gm_lowering *l);
 /* Output 0 (N, O, H, W) += input 2 (O). */
 void gm_lower_conv_bias(struct gm_lowering *l);
 /* Output `output`, all +0 bits. */

@@ -13,7 +13,7 @@ uint64_t gm_lower_slice_width(const struct gm_tuning *tuning, const struct gm_no
     if (node->op != GM_OP_MATMUL || node->int8 || values[node->inputs[1]].dtype == GM_DTYPE_F32)
         return 0;
     if (gm_lower_is_matvec(tuning, node, values) || gm_lower_is_few_rows(tuning, node, values) ||
-        gm_lower_gpu_takes_whole(tuning, node, &values[node->inputs[1]]))
+        gm_lower_gpu_takes_whole(tuning, node, values))
         return 0;
     const uint64_t floats = gm_tuning_scratch_bytes(tuning) / sizeof(float);
     const uint64_t weights = gm_tensor_count(&values[node->inputs[1]]);

@@ -1,4 +1,6 @@
 /* Which operations have group kernels. */
+#include <assert.h>
+
 #include "backends/common/lower/lower_gpu.h"
 #include "backends/common/lower/lower_int8.h"
 #include "backends/common/lower/lower_rules.h"
@@ -40,8 +42,8 @@ static tuned_rule *rule_of(const struct gm_tuning *tuning, enum gm_op op)
     return NULL;
 }
 
-void gm_lower_tuned(const struct gm_tuning *tuning, const struct gm_node *node,
-                    const struct gm_tensor_desc *values, struct gm_lowered *out)
+static bool rule_apply(const struct gm_tuning *tuning, const struct gm_node *node,
+                       const struct gm_tensor_desc *values, struct gm_lowered *out)
 {
     const bool plain = node->tc != 0 && node->tc != tuning->tensor;
     tuned_rule *rule = plain ? NULL : rule_of(tuning, node->op);
@@ -51,11 +53,43 @@ void gm_lower_tuned(const struct gm_tuning *tuning, const struct gm_node *node,
         rule = gm_lower_matvec;
     else if (gm_lower_is_few_rows(tuning, node, values))
         rule = gm_lower_few_rows;
-    if (rule != NULL) {
-        struct gm_lowering l;
-        gm_lowering_init(&l, node, values, out);
-        if (rule(tuning, &l))
-            return;
+    else if (tuning->library && node->op == GM_OP_MATMUL && node->tc == 0)
+        rule = gm_lower_library_matmul;
+    struct gm_lowering l;
+    gm_lowering_init(&l, node, values, out);
+    bool fits = rule != NULL && rule(tuning, &l);
+    for (const struct gm_launch *at = out->launches; at < out->launches + out->launch_count; at++)
+        fits = fits && (!gm_kernel_is_tensor(at->kernel) || gm_kernel_is_for(at->kernel, tuning));
+    return fits;
+}
+
+/* An operation for which the tensor cores have no kernel, or only one that has failed, does without
+   them: int8 takes dot products, fast/1 takes f32, and a tensor profile is emulated. */
+void gm_lower_tuned(const struct gm_tuning *tuning, const struct gm_node *node,
+                    const struct gm_tensor_desc *values, struct gm_lowered *out)
+{
+    if (rule_apply(tuning, node, values, out))
+        return;
+    if (tuning->tensor == 0 && tuning->int8 != GM_INT8_MMA) {
+        gm_lower(node, values, out);
+        return;
     }
-    gm_lower(node, values, out);
+    struct gm_node same = *node;
+    same.tc = tuning->rounds != 0 ? 0 : node->tc;
+    gm_lower_tuned(&(struct gm_tuning){.kind = tuning->kind,
+                                       .compute_units = tuning->compute_units,
+                                       .int8 = GM_INT8_DOTS,
+                                       .scratch_bytes = tuning->scratch_bytes,
+                                       .gpu = tuning->gpu},
+                   &same, values, out);
+}
+
+void gm_lower_fast_apply(struct gm_tuning *tuning, struct gm_node *node,
+                         const struct gm_tensor_desc *values)
+{
+    if (tuning->rounds == 0)
+        return;
+    assert(node->tc == 0 && !node->int8);
+    tuning->tensor = tuning->rounds;
+    node->tc = gm_node_rounds(node, values) ? (uint8_t)tuning->rounds : 0;
 }

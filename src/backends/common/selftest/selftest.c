@@ -280,10 +280,10 @@ enum gm_status gm_selftest_apply(struct gm_device *device, struct gm_error *err)
         device->profiles[GM_PROFILE_FAST] = false;
         return GM_OK;
     }
-    GM_TRY(gm_selftest_fast_apply(device, err));
     const size_t reason_length = strlen(device->reason);
     GM_TRY(gm_selftest_tensor_apply(device, err));
     GM_TRY(gm_selftest_int8_apply(device, err));
+    GM_TRY(gm_selftest_fast_apply(device, err));
     enum gm_status status = gm_selftest_run(device, &report, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "the start-up test cannot be run");

@@ -29,24 +29,25 @@ enum gm_status gm_selftest_roots_run(struct gm_device *device, struct gm_selftes
 /* gm_selftest_run, and what follows from it: a device that misses an answer is not offered for
    profile exact-f32/1 any more, and its reason names the answer. A device without that profile
    loses fast/1 too, because such a job's initialization and updates are exact, and the exact
-   kernels are the measure of the fast ones. Tests fast/1 and tensor cores first, as below. */
+   kernels are the measure of the fast ones. Tests tensor cores and fast/1 first, as below. */
 enum gm_status gm_selftest_apply(struct gm_device *device, struct gm_error *err) GM_MUST_USE;
 
-/* A device that has kernels for fast/1 alone (fast_apart) runs each of them once. If the gradients
-   that come out are not near those of its exact kernels, it is not offered for fast/1 any more.
-   Needs more memory than the above. GM_UNAVAILABLE: the device is lost. */
+/* A device that runs fast/1 in a way of its own (fast_apart) trains a tiny model with it. If the
+   gradients that come out are not near those of its exact kernels, it is not offered for fast/1 any
+   more. Needs more memory than the above. GM_UNAVAILABLE: the device is lost. */
 enum gm_status gm_selftest_fast_apply(struct gm_device *device, struct gm_error *err) GM_MUST_USE;
 
 /* A device with tensor cores for a tensor profile (native) multiplies by them and in whole numbers,
    known answers and fresh random numbers at every size that its kernels treat in a way of its own.
-   One bit that differs, and it computes in whole numbers from now on, or without warpgroups if the
-   fault is theirs alone; its reason says so. GM_UNAVAILABLE: the device is lost. */
+   A kernel with one bit that differs gives way to its fallback. If no matmul is left, the device
+   computes in whole numbers from now on. Its reason says either. GM_UNAVAILABLE: the device is
+   lost. */
 enum gm_status gm_selftest_tensor_apply(struct gm_device *device, struct gm_error *err) GM_MUST_USE;
 /* The same for `int8`: the device keeps the best way that gives the bits of f32 and is not slower.
  */
 enum gm_status gm_selftest_int8_apply(struct gm_device *device, struct gm_error *err) GM_MUST_USE;
 /* Each of these two tests has so many cases. gm_selftest_case runs one of them, with the device's
-   `warpgroups` and `int8` as they are. */
+   tuning and `int8` as they are. */
 uint32_t gm_selftest_case_count(enum gm_profile profile);
 struct gm_selftest_difference {
     uint64_t word_count, differing_count, bit_count;

@@ -1,6 +1,5 @@
-/* Tests the kernels of the profile fast/1 by comparing a tiny model's gradients with those from the
-   exact kernels. The sizes are chosen to reach the kernels that only fast/1 uses: rows that are
-   multiples of 8, heads of 64 dimensions, and more tokens than one block handles. */
+/* Tests the profile fast/1 by comparing a tiny model's gradients with those of exact-f32/1. The
+   model gives the vendor's library every layout of a matmul, a bias and an addend. */
 #include <assert.h>
 #include <stdio.h>
 
@@ -71,16 +70,6 @@ static gm_value attention_node_add(struct draft *d, const gm_value qkv[3])
     return node_add(d, GM_OP_ATTENTION, 3, qkv, attrs);
 }
 
-/* Adds attention whose Q, K and V are column slices of one matmul, as in GPT-2. */
-static gm_value attention_of_columns(struct draft *d, gm_value x)
-{
-    gm_value all = norm_and_linear_add(d, GM_OP_LAYERNORM, x, 3 * WIDTH);
-    gm_value qkv[3];
-    for (uint64_t i = 0; i < 3; i++)
-        qkv[i] = node_add(d, GM_OP_SLICE_COLS, 1, &all, (uint64_t[]){i * WIDTH, WIDTH});
-    return attention_node_add(d, qkv);
-}
-
 /* Adds attention with rotary embeddings (RoPE) on the queries and keys, as in Llama. */
 static gm_value attention_with_rope(struct draft *d, gm_value x)
 {
@@ -95,15 +84,6 @@ static gm_value attention_with_rope(struct draft *d, gm_value x)
     return attention_node_add(d, qkv);
 }
 
-static gm_value gated_product(struct draft *d, gm_value x, enum gm_op one, enum gm_op other)
-{
-    gm_value a = norm_and_linear_add(d, GM_OP_LAYERNORM, x, WIDTH);
-    gm_value b = norm_and_linear_add(d, GM_OP_RMSNORM, x, WIDTH);
-    a = node_add(d, one, 1, &a, NULL);
-    b = node_add(d, other, 1, &b, NULL);
-    return node_add(d, GM_OP_MUL, 2, (gm_value[]){a, b}, NULL);
-}
-
 static enum gm_status program_build(struct gm_program **out, struct gm_error *err)
 {
     struct draft d = {.builder = gm_builder_new()};
@@ -116,10 +96,7 @@ static enum gm_status program_build(struct gm_program **out, struct gm_error *er
     gm_value to = gm_builder_input(d.builder, GM_SOURCE_TENSOR, "y", ids);
     gm_value table = weight_add(&d, VOCAB, WIDTH);
     gm_value x = node_add(&d, GM_OP_EMBEDDING, 2, (gm_value[]){table, from}, NULL);
-    x = residual_add(&d, x, attention_of_columns(&d, x));
     x = residual_add(&d, x, attention_with_rope(&d, x));
-    x = residual_add(&d, x, gated_product(&d, x, GM_OP_RELU, GM_OP_GELU));
-    x = residual_add(&d, x, gated_product(&d, x, GM_OP_SILU, GM_OP_GELU_TANH));
     gm_value logits = norm_and_linear_add(&d, GM_OP_LAYERNORM, x, VOCAB);
     gm_value loss = node_add(&d, GM_OP_CROSS_ENTROPY, 2, (gm_value[]){logits, to}, NULL);
     gm_autodiff(d.builder, loss, d.weight_count, d.weights, gradients);

@@ -203,9 +203,7 @@ static enum gm_status int8_method_test(struct gm_device *device, struct gm_error
                          .profile = GM_PROFILE_INT8,
                          .end = device->int8 == GM_INT8_MMA ? CASE_COUNT : CASE_NEIGHBOURS};
     gm_random_fill(&t.seed, sizeof t.seed);
-    enum gm_status status = gm_trial_begin(&t, err);
-    if (status == GM_OK)
-        status = gm_trial_check(&t, err);
+    const enum gm_status status = gm_trials_admit(&t, NULL, err);
     gm_trial_fini(&t);
     return status;
 }

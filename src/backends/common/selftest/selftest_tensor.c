@@ -28,7 +28,7 @@ static const struct matmul MATMULS[] = {
     {.batch = 1, .m = 130, .n = 198, .k = 70, .bias = true}, /* larger than the largest tile */
 };
 
-/* The program's first matmul multiplies the left row of each test vector (tc_vectors.h) by the
+/* The first matmul multiplies the left row of each test vector (tc_vectors.h) by the
    right row of every test vector. */
 static const struct matmul VECTORS = {.batch = 1,
                                       .m = GM_TC_VECTOR_COUNT,
@@ -43,8 +43,7 @@ struct attention {
 };
 
 /* All cases are causal, so the mask cuts through a tensor core step, and a masked infinity needs
-   special handling. Sums longer than one segment of K are not tested here, since they are added in
-   f32 just as in the matmul cases. */
+   special handling. */
 static const struct attention ATTENTIONS[] = {
     {.t_count = 150, .heads = 2, .kv_heads = 1, .head_dim = 64},
     {.t_count = 70, .heads = 1, .kv_heads = 1, .head_dim = 64, .infinite = true},
@@ -52,6 +51,10 @@ static const struct attention ATTENTIONS[] = {
     {.t_count = 66, .heads = 1, .kv_heads = 1, .head_dim = 136}, /* three panels, in two tiles */
     {.t_count = 18, .heads = 1, .kv_heads = 1, .head_dim = 264}, /* five panels */
     {.t_count = 200, .heads = 1, .kv_heads = 1, .head_dim = 8, .infinite = true, .first = true},
+    /* These have an 8B model's heads, and cross a segment of the dot rule and a block of the sum
+       rule. */
+    {.t_count = 1100, .heads = 2, .kv_heads = 1, .head_dim = 128},
+    {.t_count = 4200, .heads = 2, .kv_heads = 1, .head_dim = 128, .first = true},
 };
 
 struct convolution {
@@ -73,10 +76,10 @@ enum {
     VECTOR_INPUTS = 2,
     TRACED_NODES = 7,
     COPY_COUNT = 4, /* the cases in which attention also writes a bf16 copy of its output */
-    /* The index of the first test case of each kind. */
-    CASE_MATMULS = 1,
-    CASE_ATTENTIONS = CASE_MATMULS + MATMUL_COUNT,
-    CASE_CONVOLUTIONS = CASE_ATTENTIONS + ATTENTION_COUNT,
+    /* The index of the first test case of each kind. Attention comes first. */
+    CASE_VECTORS = ATTENTION_COUNT,
+    CASE_MATMULS,
+    CASE_CONVOLUTIONS = CASE_MATMULS + MATMUL_COUNT,
     CASE_NEIGHBOURS = CASE_CONVOLUTIONS + CONVOLUTION_COUNT,
     CASE_NORMS,
     CASE_BATCH_NORM,
@@ -85,6 +88,7 @@ enum {
     CASE_NF4,
     CASE_EXPERTS,
     CASE_CACHED,
+    CASE_WAVES,
     CASE_COPIES,
     CASE_LARGE_TILES = CASE_COPIES + COPY_COUNT,
     CASE_COUNT,
@@ -217,6 +221,18 @@ static void large_tiles_add(struct gm_trial *t, uint64_t units)
         1);
 }
 
+/* Adds a matmul with more tiles of any size than the device has compute units, so that thread
+   blocks follow each other on one unit. */
+static void waves_add(struct gm_trial *t, uint64_t units)
+{
+    const gm_value tall =
+        gm_trial_input_add(t, 2, (uint64_t[]){128 * units + 70, 72}, 0, GM_TRIAL_MODERATE);
+    const gm_value y =
+        gm_trial_binary_op(t, GM_OP_MATMUL, tall,
+                           gm_trial_input_add(t, 2, (uint64_t[]){72, 200}, 0, GM_TRIAL_MODERATE));
+    gm_trial_outputs_add(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &y, NULL, 0, NULL), 1);
+}
+
 static gm_value u32_input_add(struct gm_trial *t, uint64_t t_count)
 {
     char name[16];
@@ -225,10 +241,13 @@ static gm_value u32_input_add(struct gm_trial *t, uint64_t t_count)
                             gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){1, t_count}));
 }
 
-static void attention_add(struct gm_trial *t, const struct attention *a)
+/* A device with very few compute units would take too long to emulate long sequences. */
+static void attention_add(struct gm_trial *t, const struct attention *a, uint64_t units)
 {
-    const uint64_t wide[3] = {1, a->t_count, a->heads * a->head_dim};
-    const uint64_t narrow[3] = {1, a->t_count, a->kv_heads * a->head_dim};
+    enum { UNITS_MIN = 8, LONG = 1000, SHORT = 20 };
+    const uint64_t t_count = units < UNITS_MIN && a->t_count > LONG ? SHORT : a->t_count;
+    const uint64_t wide[3] = {1, t_count, a->heads * a->head_dim};
+    const uint64_t narrow[3] = {1, t_count, a->kv_heads * a->head_dim};
     const uint64_t attrs[4] = {a->heads, a->kv_heads, 1, gm_attr_from_f32(0.125f)};
     /* The operands are q, k, v, the forward outputs o, m and l, the gradient of o, and each query's
        first visible key. */
@@ -239,7 +258,7 @@ static void attention_add(struct gm_trial *t, const struct attention *a)
     t->values[t->count - 1].infinite = a->infinite;
     in[6] = gm_trial_input_add(t, 3, wide, 0, GM_TRIAL_MODERATE);
     if (a->first)
-        in[3] = in[7] = u32_input_add(t, a->t_count);
+        in[3] = in[7] = u32_input_add(t, t_count);
     in[3] = gm_builder_node(t->builder, GM_OP_ATTENTION, 3 + a->first, in, attrs, 0, NULL);
     in[4] = in[3] + 1;
     in[5] = in[3] + 2;
@@ -306,10 +325,10 @@ static void windows_add(struct gm_trial *t)
 
 static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
 {
-    if (index < CASE_ATTENTIONS)
-        matmul_add(t, index == 0 ? &VECTORS : &MATMULS[index - CASE_MATMULS], units);
+    if (index < CASE_VECTORS)
+        attention_add(t, &ATTENTIONS[index], units);
     else if (index < CASE_CONVOLUTIONS)
-        attention_add(t, &ATTENTIONS[index - CASE_ATTENTIONS]);
+        matmul_add(t, index == CASE_VECTORS ? &VECTORS : &MATMULS[index - CASE_MATMULS], units);
     else if (index < CASE_NEIGHBOURS)
         convolution_add(t, &CONVOLUTIONS[index - CASE_CONVOLUTIONS]);
     else if (index == CASE_NEIGHBOURS)
@@ -328,6 +347,8 @@ static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
         gm_trial_experts_add(t);
     else if (index == CASE_CACHED)
         cached_attention_add(t);
+    else if (index == CASE_WAVES)
+        waves_add(t, units);
     else if (index < CASE_LARGE_TILES)
         attention_copy_add(t, index - CASE_COPIES < 3 ? 64 * (index - CASE_COPIES + 1) : 288);
     else
@@ -336,7 +357,7 @@ static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
 
 static bool vectors_fill(const struct gm_trial *t, uint32_t index, uint32_t *words)
 {
-    if (index >= VECTOR_INPUTS || t->first > 0)
+    if (index >= VECTOR_INPUTS || t->first != CASE_VECTORS)
         return false;
     for (size_t i = 0; i < GM_TC_VECTOR_COUNT; i++) {
         float rows[VECTOR_INPUTS][GM_TC_VECTOR_TERMS];
@@ -349,44 +370,20 @@ static bool vectors_fill(const struct gm_trial *t, uint32_t index, uint32_t *wor
 const struct gm_trial_cases gm_trial_tensor_cases = {CASE_COUNT, TRACED_NODES, case_add,
                                                      vectors_fill};
 
-static enum gm_status tensor_cores_check(struct gm_trial *t, enum gm_warpgroups warpgroups,
-                                         struct gm_error *err)
-{
-    t->device->warpgroups = warpgroups;
-    return gm_trial_check(t, err);
-}
-
-/* Tests the warpgroup (wgmma) kernels. If they fail, the device still uses its tensor cores through
-   the other kernels, and only loses some speed. */
-static enum gm_status wgmma_kernels_test(struct gm_trial *t, struct gm_error *err)
-{
-    const enum gm_status status = tensor_cores_check(t, GM_WARPGROUPS_ALWAYS, err);
-    t->device->warpgroups = status == GM_OK ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER;
-    if (status != GM_OK)
-        gm_device_reason_add(t->device, "%s: without wgmma, which failed the start-up test: %s%s",
-                             gm_profile_name(t->device->native),
-                             status == GM_UNTRUSTED ? "different bits in " : "", err->text);
-    return status == GM_UNAVAILABLE ? status : GM_OK;
-}
-
-static enum gm_status trial_compare(struct gm_trial *t, struct gm_error *err)
-{
-    const bool has_warpgroups = t->device->warpgroups != GM_WARPGROUPS_NEVER;
-    GM_TRY(gm_trial_begin(t, err));
-    GM_TRY(tensor_cores_check(t, GM_WARPGROUPS_NEVER, err));
-    return has_warpgroups ? wgmma_kernels_test(t, err) : GM_OK;
-}
-
 enum gm_status gm_selftest_tensor_apply(struct gm_device *device, struct gm_error *err)
 {
-    struct gm_trial t = {.device = device, .profile = device->native, .end = CASE_COUNT};
+    struct gm_trial matmuls = {
+        .device = device, .profile = device->native, .first = CASE_VECTORS, .end = CASE_COUNT};
+    struct gm_trial attention = {.device = device, .profile = device->native, .end = CASE_VECTORS};
     struct gm_error fault = {0};
     const char *name = gm_profile_name(device->native);
     if (device->native == GM_PROFILE_EXACT)
         return GM_OK;
-    gm_random_fill(&t.seed, sizeof t.seed);
-    const enum gm_status status = trial_compare(&t, &fault);
-    gm_trial_fini(&t);
+    gm_random_fill(&matmuls.seed, sizeof matmuls.seed);
+    attention.seed = matmuls.seed;
+    const enum gm_status status = gm_trials_admit(&matmuls, &attention, &fault);
+    gm_trial_fini(&matmuls);
+    gm_trial_fini(&attention);
     if (status == GM_UNAVAILABLE)
         return gm_error_set(err, status, "the start-up test cannot be run: %s", fault.text);
     if (status == GM_OK)

@@ -120,7 +120,8 @@ static const struct gm_trial_cases *trial_cases_of(enum gm_profile profile)
 /* Builds the trial's program, but allocates no buffers. */
 static enum gm_status trial_build(struct gm_trial *t, uint64_t units, struct gm_error *err)
 {
-    const struct gm_trial_cases *cases = trial_cases_of(t->profile);
+    const struct gm_trial_cases *cases = t->cases != NULL ? t->cases : trial_cases_of(t->profile);
+    t->cases = cases;
     t->builder = gm_builder_new();
     if (t->builder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
@@ -157,8 +158,7 @@ static uint32_t random_f32_bits(uint64_t seed, uint64_t stream, uint64_t index, 
 
 static void input_fill(const struct gm_trial *t, uint32_t index, uint32_t *words, uint64_t count)
 {
-    const struct gm_trial_cases *cases = trial_cases_of(t->profile);
-    if (cases->fill != NULL && cases->fill(t, index, words))
+    if (t->cases->fill != NULL && t->cases->fill(t, index, words))
         return;
     if (t->program->inputs[index].desc.dtype == GM_DTYPE_U32) {
         for (uint64_t i = 0; i < count; i++) {
@@ -194,7 +194,7 @@ static enum gm_status input_make(struct gm_trial *t, uint32_t index, struct gm_e
     return status;
 }
 
-static enum gm_status trial_make(struct gm_trial *t, struct gm_error *err)
+enum gm_status gm_trial_make(struct gm_trial *t, struct gm_error *err)
 {
     struct gm_device_info info;
     t->device->ops->info(t->device, &info);
@@ -308,14 +308,19 @@ static enum gm_status difference_find(struct gm_trial *t, struct gm_selftest_dif
     return GM_OK;
 }
 
+enum gm_status gm_trial_expect(struct gm_trial *t, struct gm_error *err)
+{
+    return trial_run(t, t->want, err);
+}
+
 enum gm_status gm_trial_begin(struct gm_trial *t, struct gm_error *err)
 {
     const enum gm_profile native = t->device->native;
     const enum gm_int8_way int8 = t->device->int8;
-    GM_TRY(trial_make(t, err));
+    GM_TRY(gm_trial_make(t, err));
     t->device->native = GM_PROFILE_EXACT;
     t->device->int8 = GM_INT8_FLOATS;
-    const enum gm_status status = trial_run(t, t->want, err);
+    const enum gm_status status = gm_trial_expect(t, err);
     t->device->native = native;
     t->device->int8 = int8;
     return status;

@@ -7,7 +7,7 @@
 #include "backends/common/selftest/selftest.h"
 
 enum {
-    GM_TRIAL_INPUTS_MAX = 96,
+    GM_TRIAL_INPUTS_MAX = 112,
     /* The `top` (the limit of the biased exponent) of random inputs for matmuls. */
     GM_TRIAL_ORDINARY = 131,
     /* The `top` for other operations. It is smaller, so that no single term dominates a softmax. */
@@ -20,7 +20,8 @@ struct gm_trial {
     /* The seed differs at every start-up, so that over time more inputs are tested than one run
        could. */
     uint64_t seed;
-    uint32_t first, end; /* the program holds the cases [first, end) */
+    const struct gm_trial_cases *cases; /* NULL: those of the start-up test of the profile */
+    uint32_t first, end;                /* the program holds the cases [first, end) */
     struct gm_program *program;
     struct gm_builder *builder; /* used only while the program is being built */
     uint32_t count;             /* the number of inputs added so far */
@@ -63,12 +64,21 @@ void gm_trial_experts_add(struct gm_trial *t);
    device may fuse. */
 void gm_trial_batch_norm_add(struct gm_trial *t);
 
-/* Builds the program, and runs it once for the expected results. Call gm_trial_fini afterwards,
-   even after a failure. */
+/* Builds the program and its inputs. Call gm_trial_fini afterwards, even after a failure. */
+enum gm_status gm_trial_make(struct gm_trial *t, struct gm_error *err) GM_MUST_USE;
+/* Runs the program with the device's current settings, for the expected results. */
+enum gm_status gm_trial_expect(struct gm_trial *t, struct gm_error *err) GM_MUST_USE;
+/* Does both, and expects the results of the portable kernels. */
 enum gm_status gm_trial_begin(struct gm_trial *t, struct gm_error *err) GM_MUST_USE;
 /* Runs the program again with the device's current settings. Returns GM_UNTRUSTED if the bits
-   differ from the first run's. */
+   differ from the expected ones. */
 enum gm_status gm_trial_check(struct gm_trial *t, struct gm_error *err) GM_MUST_USE;
 void gm_trial_fini(struct gm_trial *t);
+
+/* Begins and checks the trials, of which `attention` may be NULL. Kernels that fail are noted in
+   the device's tuning and its reason. If no matmul is left, or the cause is not found, nothing is
+   noted, and the status is that of gm_trial_check. `err` is needed. */
+enum gm_status gm_trials_admit(struct gm_trial *matmuls, struct gm_trial *attention,
+                               struct gm_error *err) GM_MUST_USE;
 
 #endif

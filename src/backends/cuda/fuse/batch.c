@@ -91,8 +91,8 @@ static uint64_t scratch_move(struct gm_steps *s, struct member member, uint64_t 
     uint64_t size_bytes = 0;
     for (struct gm_step *step = &s->steps[member.first]; step < &s->steps[member.roots]; step++) {
         for (uint32_t i = 0; i < step->arg_count; i++) {
-            struct gm_step_arg *arg = &s->args[step->arg_first + i];
-            if (arg->kind != GM_STEP_SCRATCH)
+            struct gm_launch_arg *arg = &s->args[step->arg_first + i];
+            if (arg->kind != GM_ARG_SCRATCH)
                 continue;
             size_bytes = gm_u64_max(size_bytes, step->scratch_bytes - arg->number);
             arg->number += shift_bytes;
@@ -178,13 +178,11 @@ void gm_cuda_batch_add(struct gm_batch *batch, enum gm_kernel kernel, uint64_t c
 enum gm_status gm_cuda_batch_launch(struct gm_cuda_device *device, struct gm_batch *batch,
                                     struct gm_error *err)
 {
-    struct gm_cuda_launch launch;
-    uint64_t row_first = 0;
     if (batch->member_count == 0)
         return GM_OK;
-    gm_cuda_launch_special(device, GM_CUDA_SPECIAL_batch, block_count(batch), 1, &launch);
-    launch.params = (void *[]){batch, &row_first};
-    launch.row_first = &row_first;
+    const struct gm_step step = {
+        .kernel = GM_KERNEL_batch, .count = block_count(batch), .rows = 1, .arg_count = 1};
+    const struct gm_cuda_launch launch = gm_cuda_launch_of(&device->tuning, &step, batch);
     const enum gm_status status = gm_cuda_launch(device, device->compute.stream, &launch, err);
     *batch = (struct gm_batch){};
     return status;

@@ -19,47 +19,6 @@ enum {
 };
 enum { CODES_TURNED = 6 };
 
-/* The kernels that can take on extra work for their result, which is argument `y`. Argument y + 1
-   receives a bf16 or int8 copy of the result. If the kernel `adds`, argument y - 1 is a tensor to
-   add to it. */
-static const struct producer {
-    enum gm_kernel kernel;
-    uint32_t y;
-    bool adds, pads; /* `pads`: the kernel can pad the rows of the copy that it writes */
-} PRODUCERS[] = {
-    {GM_KERNEL_tensor_matmul_128, MATMUL_Y, true, false},
-    {GM_KERNEL_tensor_matmul_64, MATMUL_Y, true, false},
-    {GM_KERNEL_tensor_matmul_warpgroups, MATMUL_Y, true, false},
-    {GM_KERNEL_tensor_int8_128, MATMUL_Y, true, false},
-    {GM_KERNEL_tensor_int8_64, MATMUL_Y, true, false},
-    {GM_KERNEL_tensor_thin, MATMUL_Y, true, false},
-    {GM_KERNEL_tensor_attention, 5, false, false},
-    {GM_KERNEL_tensor_attention_128, 5, false, false},
-    {GM_KERNEL_tensor_attention_256, 5, false, false},
-    {GM_KERNEL_tensor_attention_512, 5, false, false},
-    {GM_KERNEL_tensor_norm, 5, false, true},
-    {GM_KERNEL_tensor_norm_grad, 6, true, true},
-    {GM_KERNEL_tensor_norm_codes, 5, false, true},
-    {GM_KERNEL_tensor_norm_grad_codes, 6, true, true},
-};
-
-/* Maps the portable norm kernels to those of tensor_norm.cu. For each new argument, `args` gives
-   the index of the old one, or NONE. */
-enum { NORM_ARGS = 10, NONE = -1 };
-static const struct {
-    enum gm_kernel old, kernel;
-    int args[NORM_ARGS];
-} NORMS[] = {
-    {GM_KERNEL_layernorm_lanes, GM_KERNEL_tensor_norm, {0, 1, 2, 3, 4, 5, NONE, 6, 7, 8}},
-    {GM_KERNEL_rmsnorm_lanes, GM_KERNEL_tensor_norm, {0, 1, NONE, NONE, 2, 3, NONE, 4, 5, 6}},
-    {GM_KERNEL_layernorm_grad_x_lanes,
-     GM_KERNEL_tensor_norm_grad,
-     {0, 1, 2, 3, 4, NONE, 5, NONE, 6, 7}},
-    {GM_KERNEL_rmsnorm_grad_x_lanes,
-     GM_KERNEL_tensor_norm_grad,
-     {0, 1, NONE, 2, 3, NONE, 4, NONE, 5, 6}},
-};
-
 /* A convolution's matmuls see their operands and their result in other shapes than the values'. */
 static bool is_convolution(enum gm_op op)
 {
@@ -69,42 +28,67 @@ static bool is_convolution(enum gm_op op)
 
 /* ---- analysing the original steps ---- */
 
+/* Switches a norm or its gradient to the kernels of tensor_norm.cu, which have an epilogue. */
 static void norm_kernel_replace(struct work *w, uint32_t s)
 {
-    for (size_t n = 0; n < sizeof NORMS / sizeof *NORMS; n++) {
-        struct gm_step_arg args[NORM_ARGS];
-        if (w->list.steps[s].kernel != NORMS[n].old)
-            continue;
-        for (uint32_t i = 0; i < NORM_ARGS; i++)
-            args[i] = NORMS[n].args[i] == NONE ? null_arg() : args_of(w, s)[NORMS[n].args[i]];
-        step_replace(w, s, NORMS[n].kernel, args, NORM_ARGS);
-    }
+    const struct gm_step *step = &w->list.steps[s];
+    const struct gm_node *node = &w->program->nodes[step->node];
+    const enum gm_kernel old = step->kernel;
+    const bool back =
+        old == GM_KERNEL_layernorm_grad_x_lanes || old == GM_KERNEL_rmsnorm_grad_x_lanes;
+    const bool layer = old == GM_KERNEL_layernorm_lanes || old == GM_KERNEL_layernorm_grad_x_lanes;
+    const enum gm_kernel kernel = back ? GM_KERNEL_tensor_norm_grad : GM_KERNEL_tensor_norm;
+    if ((!back && !layer && old != GM_KERNEL_rmsnorm_lanes) || !has_kernel(w, kernel))
+        return;
+    /* A norm writes y, a layer norm's mean, and rstd. The gradient reads x, w, those two, and dy.
+     */
+    const gm_value y = node->output_first, *in = node->inputs;
+    struct gm_norm_args args = {.end.y = value_arg(y),
+                                .x = value_arg(in[0]),
+                                .w = value_arg(in[1]),
+                                .rstd = value_arg(back ? in[2 + layer] : y + 1 + layer),
+                                .rows = {.number = gm_tensor_rows(&w->program->values[y])},
+                                .n = gm_arg_u32(cols_of(w, y))};
+    if (layer)
+        args.mean = value_arg(back ? in[2] : y + 1);
+    if (back)
+        args.dy = value_arg(in[3 + layer]);
+    else
+        args.eps = gm_arg_f32(gm_attr_to_f32(node->attrs[0]));
+    if (layer && !back)
+        args.end.bias = value_arg(in[2]);
+    step_replace(w, s, kernel, &args, sizeof args);
 }
 
 /* In an int8 program, switches an f32 matmul with a wide result and a short K to the kernel of
    tensor_thin.cu. */
 static void thin_matmul_replace(struct work *w, uint32_t s)
 {
-    enum { A, B, BIAS, Y, M, N, K, SIDE = 128, HAS_BIAS = 1, TURNED_RIGHT = 8 };
-    static const enum gm_kernel OLD[] = {GM_KERNEL_matmul_128_nn, GM_KERNEL_matmul_128_nt,
-                                         GM_KERNEL_matmul_64_nn,  GM_KERNEL_matmul_64_nt,
-                                         GM_KERNEL_matmul_32_nn,  GM_KERNEL_matmul_32_nt};
+    enum { TERMS_MAX = 128 };
+    const struct gm_kernel_row *thin = gm_kernel_row(GM_KERNEL_tensor_thin);
     struct gm_step *step = &w->list.steps[s];
     const struct gm_node *node = &w->program->nodes[step->node];
-    const struct gm_step_arg *old = args_of(w, s);
-    bool known = false;
-    for (size_t i = 0; i < sizeof OLD / sizeof *OLD; i++)
-        known = known || step->kernel == OLD[i];
-    if (!is_int8(w) || !known || step->rows != 1 || old[Y].kind != GM_STEP_VALUE ||
-        old[K].number > SIDE || old[N].number < SIDE)
+    if (!is_int8(w) || !has_kernel(w, GM_KERNEL_tensor_thin) || node->op != GM_OP_MATMUL ||
+        node->int8 || node->attrs[0] != 0 || step->rows != 1 ||
+        step->kernel < GM_KERNEL_matmul_128_nn || step->kernel > GM_KERNEL_matmul_32_tt ||
+        w->program->values[node->inputs[1]].dtype != GM_DTYPE_F32)
         return;
-    const uint32_t flags =
-        (node->input_count == 3 ? HAS_BIAS : 0) | (node->attrs[1] == 0 ? TURNED_RIGHT : 0);
-    const struct gm_step_arg args[] = {old[A],         old[B],     old[BIAS], null_arg(), old[Y],
-                                       null_arg(),     null_arg(), old[M],    old[N],     old[K],
-                                       u32_arg(flags), u32_arg(0), u32_arg(0)};
-    step->count = (old[M].number + SIDE - 1) / SIDE * ((old[N].number + SIDE - 1) / SIDE);
-    step_replace(w, s, GM_KERNEL_tensor_thin, args, sizeof args / sizeof *args);
+    const gm_value y = node->output_first;
+    const uint64_t m = gm_tensor_rows(&w->program->values[y]), n = cols_of(w, y);
+    const uint64_t k = cols_of(w, node->inputs[0]);
+    if (k > TERMS_MAX || n < thin->cols)
+        return;
+    const struct gm_matmul_args args = {
+        .end = {.y = value_arg(y),
+                .bias = node->input_count == 3 ? value_arg(node->inputs[2]) : null_arg()},
+        .a = value_arg(node->inputs[0]),
+        .b = value_arg(node->inputs[1]),
+        .m = gm_arg_u32(m),
+        .n = gm_arg_u32(n),
+        .k = gm_arg_u32(k),
+        .flags = gm_arg_u32(node->attrs[1] == 0 ? GM_MATMUL_TURNED_RIGHT : 0)};
+    step->count = gm_u64_divide_up(m, thin->rows) * gm_u64_divide_up(n, thin->cols);
+    step_replace(w, s, GM_KERNEL_tensor_thin, &args, sizeof args);
 }
 
 /* Lets relu's gradient read relu's result instead of its input, since both are positive in the same
@@ -112,7 +96,7 @@ static void thin_matmul_replace(struct work *w, uint32_t s)
 static void relu_input_replace(struct work *w, uint32_t s)
 {
     const enum gm_kernel kernel = w->list.steps[s].kernel;
-    struct gm_step_arg *args = args_of(w, s);
+    struct gm_launch_arg *args = args_of(w, s);
     if (kernel != GM_KERNEL_relu_fours && kernel != GM_KERNEL_relu_grad_fours)
         return;
     struct value *x = &w->values[args[0].number];
@@ -131,10 +115,10 @@ static void uses_count(struct work *w)
         thin_matmul_replace(w, s);
         relu_input_replace(w, s);
         const struct gm_step *step = &w->list.steps[s];
-        const struct gm_step_arg *args = args_of(w, s);
+        const struct gm_launch_arg *args = args_of(w, s);
         w->steps[s].chain = gm_cuda_elementwise_chain_of(w, s);
         for (uint32_t i = 0; i < step->arg_count; i++) {
-            if (args[i].kind != GM_STEP_VALUE)
+            if (args[i].kind != GM_ARG_VALUE)
                 continue;
             struct value *v = &w->values[args[i].number];
             if (!step->root && args[i].number >= w->program->nodes[step->node].output_first)
@@ -145,22 +129,20 @@ static void uses_count(struct work *w)
     }
 }
 
-const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value)
+struct gm_epilogue *gm_cuda_epilogue_of(const struct work *w, uint64_t value, unsigned can)
 {
     const struct value *v = &w->values[value];
     const struct gm_step *step = &w->list.steps[v->writer];
-    if (v->writes != 1 || !in_arena(w, value) || is_convolution(w->program->nodes[step->node].op))
+    if (v->writes != 1 || !in_arena(w, value) || !gm_kernel_can(step->kernel, can) ||
+        is_convolution(w->program->nodes[step->node].op))
         return NULL;
-    for (const struct producer *p = PRODUCERS; p < PRODUCERS + sizeof PRODUCERS / sizeof *p; p++) {
-        if (p->kernel == step->kernel)
-            return args_of(w, v->writer)[p->y].number == value ? p : NULL;
-    }
-    return NULL;
+    struct gm_epilogue *end = fields_of(w, v->writer);
+    return end->y.kind == GM_ARG_VALUE && end->y.number == value ? end : NULL;
 }
 
-static bool is_matmul(const struct producer *p)
+static bool is_written_by_matmul(const struct work *w, uint64_t value)
 {
-    return p != NULL && p->y == MATMUL_Y;
+    return gm_kernel_row(w->list.steps[w->values[value].writer].kernel)->role == GM_ROLE_MATMUL;
 }
 
 /* If only elementwise steps write the value, returns how many (a concatenation has several), and
@@ -183,13 +165,12 @@ static uint32_t chain_writer_count(const struct work *w, uint64_t value)
 static bool addition_try_fuse(struct work *w, gm_value term, gm_value addend, gm_value y)
 {
     const struct value *t = &w->values[term], *a = &w->values[addend];
-    const struct producer *p = gm_cuda_producer_of(w, term);
-    struct gm_step_arg *args = args_of(w, t->writer);
-    if (p == NULL || !p->adds || t->reads != 1 || args[p->y - 1].kind == GM_STEP_VALUE ||
+    struct gm_epilogue *end = gm_cuda_epilogue_of(w, term, GM_CAN_ADD);
+    if (end == NULL || t->reads != 1 || !gm_arg_is_null(end->addend) ||
         (a->writes > 0 && a->writer >= t->writer))
         return false;
-    args[p->y - 1] = value_arg(addend);
-    args[p->y] = value_arg(y);
+    end->addend = value_arg(addend);
+    end->y = value_arg(y);
     w->values[y].writer = t->writer;
     return true;
 }
@@ -215,7 +196,7 @@ static void additions_fuse(struct work *w)
    step after the removed one adds up these partial sums, which are its first argument. */
 static void column_sums_fuse(struct work *w)
 {
-    for (uint32_t s = 0; s < w->list.count; s++) {
+    for (uint32_t s = 0; s < w->list.count && has_kernel(w, GM_KERNEL_tensor_map_sums); s++) {
         if (w->list.steps[s].kernel != GM_KERNEL_sum_rows_columns)
             continue;
         const uint64_t x = args_of(w, s)[0].number;
@@ -236,7 +217,7 @@ static void column_sums_fuse(struct work *w)
 static bool is_plain_copy(const struct work *w, uint32_t s)
 {
     const struct gm_step *step = &w->list.steps[s];
-    const struct gm_step_arg *args = args_of(w, s);
+    const struct gm_launch_arg *args = args_of(w, s);
     const enum gm_op op = w->program->nodes[step->node].op;
     /* Weights are excluded, since they are program inputs and so not in the arena. */
     if (step->kernel == GM_KERNEL_int8_codes_tile)
@@ -244,7 +225,7 @@ static bool is_plain_copy(const struct work *w, uint32_t s)
                args[CODES_TURNED].number == 0 &&
                args[OPERAND_ROWS].number ==
                    gm_tensor_rows(&w->program->values[args[OPERAND_X].number]);
-    if (step->kernel != GM_KERNEL_tensor_operand || args[OPERAND_X].kind != GM_STEP_VALUE ||
+    if (step->kernel != GM_KERNEL_tensor_operand || args[OPERAND_X].kind != GM_ARG_VALUE ||
         (op != GM_OP_MATMUL && op != GM_OP_ATTENTION && op != GM_OP_ATTENTION_GRAD))
         return false;
     const uint64_t x = args[OPERAND_X].number, cols = cols_of(w, x);
@@ -261,12 +242,12 @@ static void scratch_replace_by_copy(struct work *w, uint32_t first, uint32_t end
     const uint64_t size_bytes =
         (gm_cuda_fused_size_bytes(w->program, copy) + align - 1) / align * align;
     for (uint32_t t = first; t < end; t++) {
-        struct gm_step_arg *args = args_of(w, t);
+        struct gm_launch_arg *args = args_of(w, t);
         w->list.steps[t].scratch_bytes -= size_bytes;
         for (uint32_t i = 0; i < w->list.steps[t].arg_count; i++) {
-            if (args[i].kind == GM_STEP_SCRATCH && args[i].number == at)
+            if (args[i].kind == GM_ARG_SCRATCH && args[i].number == at)
                 args[i] = value_arg(copy);
-            else if (args[i].kind == GM_STEP_SCRATCH && args[i].number > at)
+            else if (args[i].kind == GM_ARG_SCRATCH && args[i].number > at)
                 args[i].number -= size_bytes;
         }
     }
@@ -277,13 +258,19 @@ static void scratch_replace_by_copy(struct work *w, uint32_t first, uint32_t end
 static bool int8_copy_try_fuse(struct work *w, uint64_t x)
 {
     const uint32_t writer = w->values[x].writer;
-    const struct producer *p = gm_cuda_producer_of(w, x);
+    struct gm_epilogue *end = gm_cuda_epilogue_of(w, x, GM_CAN_PAD);
     struct gm_step *step = &w->list.steps[writer];
-    if (p == NULL || !p->pads)
+    if (end == NULL)
         return w->steps[writer].copies = chain_writer_count(w, x) == 1 && !w->steps[writer].sums &&
-                                         cols_of(w, x) % GM_INT8_BLOCK == 0;
-    args_of(w, writer)[p->y + 1] = value_form_arg(w, GM_CUDA_FORM_COPY, x);
-    step->kernel = p->adds ? GM_KERNEL_tensor_norm_grad_codes : GM_KERNEL_tensor_norm_codes;
+                                         cols_of(w, x) % GM_INT8_BLOCK == 0 &&
+                                         has_kernel(w, GM_KERNEL_tensor_map_codes);
+    const enum gm_kernel kernel = step->kernel == GM_KERNEL_tensor_norm
+                                      ? GM_KERNEL_tensor_norm_codes
+                                      : GM_KERNEL_tensor_norm_grad_codes;
+    if (!has_kernel(w, kernel))
+        return false;
+    end->copy = value_form_arg(w, GM_CUDA_FORM_COPY, x);
+    step->kernel = kernel;
     return true;
 }
 
@@ -291,13 +278,13 @@ static bool int8_copy_try_fuse(struct work *w, uint64_t x)
 static bool bf16_copy_try_fuse(struct work *w, uint64_t x)
 {
     const uint32_t writer = w->values[x].writer, count = chain_writer_count(w, x);
-    const struct producer *p = gm_cuda_producer_of(w, x);
+    struct gm_epilogue *end =
+        gm_cuda_epilogue_of(w, x, GM_CAN_COPY | (needs_no_padding(cols_of(w, x)) ? 0 : GM_CAN_PAD));
     for (uint32_t i = 0; i < count; i++)
         w->steps[writer - i].copies = true;
-    if (p == NULL || (!p->pads && !needs_no_padding(cols_of(w, x))) ||
-        (is_matmul(p) && w->list.steps[writer].rows != 1))
+    if (end == NULL || (is_written_by_matmul(w, x) && w->list.steps[writer].rows != 1))
         return count > 0;
-    args_of(w, writer)[p->y + 1] = value_form_arg(w, GM_CUDA_FORM_COPY, x);
+    end->copy = value_form_arg(w, GM_CUDA_FORM_COPY, x);
     return true;
 }
 
@@ -339,14 +326,16 @@ static void operand_copies_share(struct work *w)
 /* ---- building the fused list of steps ---- */
 
 /* Stops writing the f32 form of a value whose readers all use its copy. A matmul with several
-   segments of K must still write it, since it keeps its running totals there. */
+   segments of K must still write it, if it keeps its running totals there. */
 static void unread_f32_drop(struct work *w, gm_value value)
 {
     const struct value *v = &w->values[value];
-    const struct producer *p = v->copied && v->reads == 0 ? gm_cuda_producer_of(w, value) : NULL;
-    struct gm_step_arg *args = args_of(w, v->writer);
-    if (p != NULL && (!is_matmul(p) || 2 * args[MATMUL_WORDS].number <= GM_DOT_SEGMENT))
-        args[p->y] = null_arg();
+    struct gm_epilogue *end =
+        v->copied && v->reads == 0 ? gm_cuda_epilogue_of(w, value, GM_CAN_COPY) : NULL;
+    if (end != NULL && (!is_written_by_matmul(w, value) ||
+                        gm_kernel_can(w->list.steps[v->writer].kernel, GM_CAN_TOTAL) ||
+                        ((struct gm_matmul_args *)end)->k.number <= GM_DOT_SEGMENT))
+        end->y = null_arg();
 }
 
 static void steps_compact(struct work *w)
@@ -402,11 +391,12 @@ static enum gm_status fusion_try(struct work *w, struct gm_steps *steps, struct 
     return GM_OK;
 }
 
-static enum gm_status steps_fuse(struct gm_steps *steps, bool tapped, bool far,
-                                 struct gm_cuda_fused *out)
+static enum gm_status steps_fuse(struct gm_steps *steps, const struct gm_tuning *tuning,
+                                 bool tapped, bool far, struct gm_cuda_fused *out)
 {
     const size_t most = steps->count + (size_t)steps->plan->record_count;
-    struct work w = {.list = *steps, .program = steps->program, .tapped = tapped, .far = far};
+    struct work w = {
+        .list = *steps, .program = steps->program, .tuning = tuning, .tapped = tapped, .far = far};
     w.list.steps = gm_mem_new(most, sizeof *w.list.steps);
     w.list.args =
         gm_mem_new(steps->arg_total + (size_t)ARGS_MAX * steps->count, sizeof *w.list.args);
@@ -443,7 +433,7 @@ enum gm_status gm_cuda_fuse(struct gm_steps *steps, const struct gm_tuning *tuni
         return gm_cuda_turns_make(steps, &out->turns, err);
     for (int attempt = tapped || steps->plan->record_count == 0 ? 2 : 0;
          attempt < 4 && out->offsets == NULL; attempt++) {
-        if (steps_fuse(steps, attempt >= 2, attempt % 2 == 0, out) != GM_OK)
+        if (steps_fuse(steps, tuning, attempt >= 2, attempt % 2 == 0, out) != GM_OK)
             return gm_error_set(err, GM_NO_MEMORY,
                                 "cuda: no memory to fuse the launches of a program");
     }

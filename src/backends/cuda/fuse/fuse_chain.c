@@ -99,9 +99,10 @@ struct chain gm_cuda_elementwise_chain_of(const struct work *w, uint32_t s)
 {
     const struct gm_node *node = &w->program->nodes[w->list.steps[s].node];
     const enum gm_tm_stage stage = stage_of(&w->list.steps[s], node);
-    const struct gm_step_arg *args = args_of(w, s);
-    if (stage == GM_TM_NONE || !in_arena(w, node->output_first) ||
-        cols_of(w, node->inputs[0]) > COLS_MAX || cols_of(w, node->output_first) > COLS_MAX)
+    const struct gm_launch_arg *args = args_of(w, s);
+    if (stage == GM_TM_NONE || !has_kernel(w, GM_KERNEL_tensor_map) ||
+        !in_arena(w, node->output_first) || cols_of(w, node->inputs[0]) > COLS_MAX ||
+        cols_of(w, node->output_first) > COLS_MAX)
         return (struct chain){0};
     struct chain c = {.count = 1,
                       .stages = {stage},
@@ -155,7 +156,7 @@ static void read_counts_adjust(struct work *w, const struct chain *c, int change
 {
     w->values[c->x].reads += is_repeat(c) ? 0 : (uint32_t)change;
     for (uint32_t i = 0; i < c->count; i++) {
-        if (c->with[i].kind == GM_STEP_VALUE)
+        if (c->with[i].kind == GM_ARG_VALUE)
             w->values[c->with[i].number].reads += (uint32_t)change;
     }
 }
@@ -254,7 +255,7 @@ static bool branch_try_add(struct work *w, uint32_t s, struct chain c)
     if (trunk == NULL || trunk->gone || trunk->branch_count == GM_TM_BRANCHES ||
         !(trunk->sums || step->sums) || !suits_sums(w, trunk) ||
         w->list.steps[s].node - w->list.steps[at].node > NEAR_NODES ||
-        (c.with[0].kind == GM_STEP_VALUE && !squares && with->writes > 0 && with->writer >= at))
+        (c.with[0].kind == GM_ARG_VALUE && !squares && with->writes > 0 && with->writer >= at))
         return false;
     w->values[c.x].reads -= 1 + squares;
     c.with[0] = squares ? null_arg() : c.with[0];
@@ -280,8 +281,8 @@ static void branches_find(struct work *w)
 enum { CHAIN_ARGS = 15, HASHING_ARGS = 16 };
 
 /* Returns the argument for one form of a step's result, which is null if nobody needs that form. */
-static struct gm_step_arg result_arg(const struct work *w, const struct step *step,
-                                     enum gm_cuda_form form)
+static struct gm_launch_arg result_arg(const struct work *w, const struct step *step,
+                                       enum gm_cuda_form form)
 {
     const bool needed = form == GM_CUDA_FORM_COPY   ? step->copies
                         : form == GM_CUDA_FORM_SUMS ? step->sums
@@ -290,14 +291,15 @@ static struct gm_step_arg result_arg(const struct work *w, const struct step *st
 }
 
 /* Writes the arguments that gm_k_tensor_map_sums has after those of its chain. */
-static void sums_args_write(const struct work *w, const struct step *step, struct gm_step_arg *args)
+static void sums_args_write(const struct work *w, const struct step *step,
+                            struct gm_launch_arg *args)
 {
     enum { PART, STAGES, BRANCHES, BRANCH_ARGS = 1 + GM_CUDA_FORM_COUNT };
     args[PART] = result_arg(w, step, GM_CUDA_FORM_SUMS);
-    args[STAGES] = u32_arg(0);
+    args[STAGES] = gm_arg_u32(0);
     for (uint32_t i = 0; i < GM_TM_BRANCHES; i++) {
         const struct step *branch = i < step->branch_count ? &w->steps[step->branches[i]] : NULL;
-        struct gm_step_arg *own = args + BRANCHES + i * BRANCH_ARGS;
+        struct gm_launch_arg *own = args + BRANCHES + i * BRANCH_ARGS;
         own[0] = branch != NULL ? branch->chain.with[0] : null_arg();
         for (enum gm_cuda_form form = 0; form < GM_CUDA_FORM_COUNT; form++)
             own[1 + form] = branch != NULL ? result_arg(w, branch, form) : null_arg();
@@ -307,17 +309,14 @@ static void sums_args_write(const struct work *w, const struct step *step, struc
 
 /* Moves the chain of step s into the following step, which hashes its result. That kernel always
    writes all of y, so the arguments that select columns are left out. */
-static void hashing_launch_write(struct work *w, uint32_t s, const struct gm_step_arg *chain)
+static void hashing_launch_write(struct work *w, uint32_t s, const struct gm_launch_arg *chain)
 {
     enum { WITH = 1, Y_COLS = 11, STAGES = 13, FACTOR };
-    const struct gm_step_arg *hash = args_of(w, w->steps[s].root);
-    struct gm_step_arg args[HASHING_ARGS] = {chain[0],         hash[HASH_NODES], hash[HASH_FIRST],
-                                             hash[HASH_FLAGS], chain[STAGES],    chain[FACTOR]};
+    const struct gm_launch_arg *hash = args_of(w, w->steps[s].root);
+    struct gm_launch_arg args[HASHING_ARGS] = {chain[0],         hash[HASH_NODES], hash[HASH_FIRST],
+                                               hash[HASH_FLAGS], chain[STAGES],    chain[FACTOR]};
     memcpy(args + HASHING_ARGS - (Y_COLS - WITH), chain + WITH, (Y_COLS - WITH) * sizeof *args);
-    step_replace(w, w->steps[s].root,
-                 w->steps[s].copies && is_int8(w) ? GM_KERNEL_tensor_map_hashes_codes
-                                                  : GM_KERNEL_tensor_map_hashes,
-                 args, HASHING_ARGS);
+    step_replace(w, w->steps[s].root, hashing_kernel(w, &w->steps[s]), args, sizeof args);
     w->steps[s].gone = true;
 }
 
@@ -330,33 +329,33 @@ static void chain_launch_write(struct work *w, uint32_t s)
     uint32_t stages = c->positions << GM_TM_STAGE_BITS;
     for (uint32_t i = 0; i < c->count; i++)
         stages |= c->stages[i] << GM_TM_STAGE_BITS * i;
-    struct gm_step_arg args[ARGS_MAX] = {is_repeat(c) ? null_arg() : value_arg(c->x),
-                                         c->with[0],
-                                         c->with[1],
-                                         c->with[2],
-                                         c->with[3],
-                                         result_arg(w, step, GM_CUDA_FORM_ITSELF),
-                                         result_arg(w, step, GM_CUDA_FORM_COPY),
-                                         {.kind = GM_STEP_U64, .number = rows},
-                                         u32_arg(c->cols),
-                                         u32_arg(cols_of(w, c->x)),
-                                         u32_arg(c->x_first),
-                                         u32_arg(cols_of(w, c->y)),
-                                         u32_arg(c->y_first),
-                                         u32_arg(stages),
-                                         {.kind = GM_STEP_F32, .f32 = c->factor}};
+    struct gm_launch_arg args[ARGS_MAX] = {is_repeat(c) ? null_arg() : value_arg(c->x),
+                                           c->with[0],
+                                           c->with[1],
+                                           c->with[2],
+                                           c->with[3],
+                                           result_arg(w, step, GM_CUDA_FORM_ITSELF),
+                                           result_arg(w, step, GM_CUDA_FORM_COPY),
+                                           {.kind = GM_ARG_U64, .number = rows},
+                                           gm_arg_u32(c->cols),
+                                           gm_arg_u32(cols_of(w, c->x)),
+                                           gm_arg_u32(c->x_first),
+                                           gm_arg_u32(cols_of(w, c->y)),
+                                           gm_arg_u32(c->y_first),
+                                           gm_arg_u32(stages),
+                                           {.kind = GM_ARG_F32, .f32 = c->factor}};
     struct gm_step *launch = &w->list.steps[s];
     if (step->root != 0) {
         hashing_launch_write(w, s, args);
     } else if (step->sums || step->branch_count > 0) {
         sums_args_write(w, step, args + CHAIN_ARGS);
-        step_replace(w, s, GM_KERNEL_tensor_map_sums, args, ARGS_MAX);
+        step_replace(w, s, GM_KERNEL_tensor_map_sums, args, sizeof args);
         launch->count = (c->cols + GM_TM_SUMS_COLS - 1) / GM_TM_SUMS_COLS;
         launch->rows = gm_lower_segments(rows);
     } else {
         step_replace(w, s,
                      step->copies && is_int8(w) ? GM_KERNEL_tensor_map_codes : GM_KERNEL_tensor_map,
-                     args, CHAIN_ARGS);
+                     args, CHAIN_ARGS * sizeof *args);
         launch->count = (words + GM_TM_GROUP_WORDS - 1) / GM_TM_GROUP_WORDS;
         launch->rows = 1;
     }

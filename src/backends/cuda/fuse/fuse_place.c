@@ -35,8 +35,8 @@ static uint32_t arena_blocks_build(const struct work *w, struct gm_plan_block *b
     uint32_t count = 0;
     for (uint32_t s = 0; s < steps->count; s++) {
         for (uint32_t i = 0; i < steps->steps[s].arg_count; i++) {
-            const struct gm_step_arg *arg = &steps->args[steps->steps[s].arg_first + i];
-            if (arg->kind != GM_STEP_VALUE || !gm_cuda_in_arena(steps->plan, arg->number) ||
+            const struct gm_launch_arg *arg = &steps->args[steps->steps[s].arg_first + i];
+            if (arg->kind != GM_ARG_VALUE || !gm_cuda_in_arena(steps->plan, arg->number) ||
                 deferred_offset_of(w, arg->number) != 0)
                 continue;
             if (numbers[arg->number] == 0) {

@@ -18,26 +18,16 @@ static bool is_multi_chunk_hash(const struct work *w, uint32_t s)
 
 /* ---- hashing in the kernel that computes the value ---- */
 
-/* Only matmuls with tiles of 128 gain from hashing their result. Smaller tiles have too few chunks
-   to fill a warp, and with the warpgroup kernel no other thread block would keep the tensor cores
-   busy meanwhile. */
-static bool can_hash(const struct gm_step *step)
-{
-    return step->kernel == GM_KERNEL_tensor_matmul_128 ||
-           step->kernel == GM_KERNEL_tensor_int8_128 || step->kernel == GM_KERNEL_tensor_thin;
-}
-
 void gm_cuda_matmul_hashing_mark(struct work *w)
 {
-    for (uint32_t s = 0; s < w->list.count; s++) {
+    for (uint32_t s = 0; s < w->list.count && has_kernel(w, GM_KERNEL_tensor_chunks_tree); s++) {
         if (!is_multi_chunk_hash(w, s))
             continue;
-        const struct gm_step_arg *hash = args_of(w, s);
+        const struct gm_launch_arg *hash = args_of(w, s);
         struct value *v = &w->values[hash[HASH_X].number];
-        const struct gm_step *writer = &w->list.steps[v->writer];
-        if (gm_cuda_producer_of(w, hash[HASH_X].number) == NULL || !can_hash(writer) ||
-            writer->rows != 1 ||
-            hash[HASH_COLUMNS].number != args_of(w, v->writer)[MATMUL_N].number)
+        const struct gm_matmul_args *args = fields_of(w, v->writer);
+        if (gm_cuda_epilogue_of(w, hash[HASH_X].number, GM_CAN_HASH) == NULL ||
+            w->list.steps[v->writer].rows != 1 || hash[HASH_COLUMNS].number != args->n.number)
             continue;
         w->steps[v->writer].root = s;
         v->reads--;
@@ -48,12 +38,12 @@ void gm_cuda_chain_hashing_mark(struct work *w)
 {
     for (uint32_t s = 1; s < w->list.count && !w->tapped; s++) {
         struct step *before = &w->steps[s - 1];
-        const struct gm_step_arg *hash = args_of(w, s);
+        const struct gm_launch_arg *hash = args_of(w, s);
         if (!is_multi_chunk_hash(w, s) || before->chain.count == 0 || before->gone ||
             before->sums || before->chain.y != hash[HASH_X].number ||
             w->values[before->chain.y].writes != 1 ||
             hash[HASH_COLUMNS].number != before->chain.cols ||
-            !needs_no_padding(before->chain.cols))
+            !needs_no_padding(before->chain.cols) || !has_kernel(w, hashing_kernel(w, before)))
             continue;
         before->root = s;
         w->values[before->chain.y].reads--;
@@ -67,19 +57,19 @@ void gm_cuda_matmul_hashing_apply(struct work *w)
     for (uint32_t s = 0; s < w->list.count; s++) {
         const uint32_t r = w->steps[s].root;
         struct gm_step *writer = &w->list.steps[s], *root = &w->list.steps[r];
-        if (r == 0 || !can_hash(writer))
+        if (r == 0 || !gm_kernel_can(writer->kernel, GM_CAN_HASH))
             continue;
-        const struct gm_step_arg *hash = args_of(w, r);
+        const struct gm_launch_arg *hash = args_of(w, r);
         const uint64_t at = gm_u64_max(writer->scratch_bytes, root->scratch_bytes);
-        const struct gm_step_arg args[] = {{.kind = GM_STEP_SCRATCH, .number = at},
-                                           hash[HASH_NODES],
-                                           hash[HASH_FIRST],
-                                           hash[HASH_CHUNKS],
-                                           hash[HASH_FLAGS]};
+        const struct gm_launch_arg args[] = {{.kind = GM_ARG_SCRATCH, .number = at},
+                                             hash[HASH_NODES],
+                                             hash[HASH_FIRST],
+                                             hash[HASH_CHUNKS],
+                                             hash[HASH_FLAGS]};
         writer->scratch_bytes = root->scratch_bytes =
             at + hash[HASH_CHUNKS].number * sizeof(struct gm_hash);
-        args_of(w, s)[MATMUL_HASHES] = args[0];
-        step_replace(w, r, GM_KERNEL_tensor_chunks_tree, args, sizeof args / sizeof *args);
+        ((struct gm_epilogue *)fields_of(w, s))->hashes = args[0];
+        step_replace(w, r, GM_KERNEL_tensor_chunks_tree, args, sizeof args);
     }
 }
 
@@ -110,7 +100,7 @@ static uint32_t deferrable_steps_find(const struct work *w, struct late *out)
     uint32_t count = 0;
     for (uint32_t s = 1; s < w->list.count; s++) {
         const struct gm_step *step = &w->list.steps[s];
-        const struct gm_step_arg *args = args_of(w, s);
+        const struct gm_launch_arg *args = args_of(w, s);
         if (!step->root || step->count != 1)
             continue;
         if (step->kernel == GM_KERNEL_hash_parents_tree && step[-1].kernel != step->kernel)
@@ -129,14 +119,14 @@ static uint32_t deferrable_steps_find(const struct work *w, struct late *out)
 static void deferred_input_keep_alive(struct work *w, const struct late *late,
                                       struct gm_cuda_fused *out)
 {
-    struct gm_step_arg *args = args_of(w, late->step);
+    struct gm_launch_arg *args = args_of(w, late->step);
     if (late->shape[1] != 0) {
         w->values[args[HASH_X].number].late_at = 1 + w->late_values_bytes;
         w->late_values_bytes += gm_plan_aligned_bytes(late->shape[0]);
         return;
     }
-    args[PARENTS_NODES] = (struct gm_step_arg){.kind = GM_STEP_ROOTS,
-                                               .number = w->list.roots_bytes + out->late_bytes};
+    args[PARENTS_NODES] = (struct gm_launch_arg){.kind = GM_ARG_ROOTS,
+                                                 .number = w->list.roots_bytes + out->late_bytes};
     args_of(w, late->step - 1)[HASH_NODES] = args[PARENTS_NODES];
     out->late_bytes += late->shape[0] * sizeof(struct gm_hash);
 }
@@ -155,7 +145,7 @@ enum gm_status gm_cuda_roots_defer(struct work *w, struct gm_cuda_fused *out)
     out->late_bytes = out->late_count * sizeof(struct gm_hash);
     for (uint32_t i = 0; i < out->late_count; i++) {
         const uint32_t s = lates[i].step;
-        struct gm_step_arg *first = &args_of(w, s)[HASH_FIRST];
+        struct gm_launch_arg *first = &args_of(w, s)[HASH_FIRST];
         static_assert((int)HASH_FIRST == (int)PARENTS_FIRST, "both kernels name the root there");
         out->late_roots[i] = (uint32_t)first->number;
         first->number = w->list.plan->record_count + i;

@@ -3,6 +3,8 @@
 #ifndef GM_CUDA_FUSE_WORK_H
 #define GM_CUDA_FUSE_WORK_H
 
+#include <string.h>
+
 #include "backends/common/lower/lower_gpu.h"
 #include "backends/cuda/fuse/fuse.h"
 #include "backends/cuda/kernels/tensor_map.h"
@@ -11,15 +13,14 @@ enum { ARGS_MAX = 17 + 4 * GM_TM_BRANCHES }; /* the most arguments that a rewrit
 /* To save a pass over memory, a value's lifetime may be extended by this many nodes. */
 enum { NEAR_NODES = 24 };
 
-/* The positions of arguments of the matmul kernels and of the hashing kernel. */
-enum { MATMUL_Y = 4, MATMUL_HASHES = 6, MATMUL_M, MATMUL_N, MATMUL_WORDS };
+/* The positions of the arguments of the hashing kernel. */
 enum { HASH_X, HASH_NODES, HASH_FIRST, HASH_CHUNKS, HASH_SIZE_BYTES, HASH_COLUMNS, HASH_FLAGS };
 
 /* A chain of elementwise operations (stages), in the form that gm_k_tensor_map runs. */
 struct chain {
     uint32_t count;                /* the number of stages, or 0 if the step is not elementwise */
     uint32_t stages[GM_TM_STAGES]; /* each an enum gm_tm_stage with its bits for broadcasting */
-    struct gm_step_arg with[GM_TM_STAGES];
+    struct gm_launch_arg with[GM_TM_STAGES];
     gm_value x, y;
     uint64_t cols, x_first, y_first; /* a chain may read or write only some columns */
     bool has_factor;                 /* whether a stage uses `factor`, which only one may do */
@@ -51,6 +52,7 @@ struct value {
 struct work {
     struct gm_steps list; /* a private copy of the steps and their arguments */
     const struct gm_program *program;
+    const struct gm_tuning *tuning;
     bool tapped;
     /* If set, bf16 and int8 copies live until their last possible use, and small values until the
        end of the run. That saves more passes, but needs more memory. */
@@ -60,19 +62,25 @@ struct work {
     struct value *values;
 };
 
-static inline struct gm_step_arg *args_of(const struct work *w, uint32_t s)
+static inline struct gm_launch_arg *args_of(const struct work *w, uint32_t s)
 {
     return &w->list.args[w->list.steps[s].arg_first];
 }
 
-static inline struct gm_step_arg value_arg(uint64_t value)
+/* Returns the struct of arguments of step s, whose kernel has a role. */
+static inline void *fields_of(const struct work *w, uint32_t s)
 {
-    return (struct gm_step_arg){.kind = GM_STEP_VALUE, .number = value};
+    return gm_step_fields(&w->list, &w->list.steps[s]);
 }
 
-static inline struct gm_step_arg u32_arg(uint64_t number)
+static inline bool has_kernel(const struct work *w, enum gm_kernel kernel)
 {
-    return (struct gm_step_arg){.kind = GM_STEP_U32, .number = number};
+    return gm_kernel_is_for(kernel, w->tuning);
+}
+
+static inline struct gm_launch_arg value_arg(uint64_t value)
+{
+    return (struct gm_launch_arg){.kind = GM_ARG_VALUE, .number = value};
 }
 
 static inline bool in_arena(const struct work *w, uint64_t value)
@@ -104,34 +112,42 @@ static inline bool needs_no_padding(uint64_t cols)
     return 2 * gm_lower_gpu_words(cols) == cols;
 }
 
-static inline struct gm_step_arg null_arg(void)
+static inline struct gm_launch_arg null_arg(void)
 {
-    return (struct gm_step_arg){.kind = GM_STEP_U64};
+    return (struct gm_launch_arg){.kind = GM_ARG_U64};
 }
 
-static inline struct gm_step_arg value_form_arg(const struct work *w, enum gm_cuda_form form,
-                                                uint64_t value)
+static inline struct gm_launch_arg value_form_arg(const struct work *w, enum gm_cuda_form form,
+                                                  uint64_t value)
 {
     return value_arg((uint64_t)form * w->program->value_count + value);
 }
 
-/* Replaces the kernel and the arguments of step s. */
-static inline void step_replace(struct work *w, uint32_t s, enum gm_kernel kernel,
-                                const struct gm_step_arg *args, uint32_t count)
+/* Returns the kernel that runs an elementwise step and hashes its result. */
+static inline enum gm_kernel hashing_kernel(const struct work *w, const struct step *step)
+{
+    return step->copies && is_int8(w) ? GM_KERNEL_tensor_map_hashes_codes
+                                      : GM_KERNEL_tensor_map_hashes;
+}
+
+/* Replaces the kernel of step s, and its arguments by an array or a struct of them. */
+static inline void step_replace(struct work *w, uint32_t s, enum gm_kernel kernel, const void *args,
+                                size_t size_bytes)
 {
     struct gm_step *step = &w->list.steps[s];
     step->kernel = kernel;
+    step->parts = 0;
     step->arg_first = w->list.arg_total;
-    step->arg_count = count;
-    for (uint32_t i = 0; i < count; i++)
-        w->list.args[w->list.arg_total++] = args[i];
+    step->arg_count = (uint32_t)(size_bytes / sizeof(struct gm_launch_arg));
+    w->list.arg_total += step->arg_count;
+    memcpy(args_of(w, s), args, size_bytes);
 }
 
 /* ---- fuse.c ---- */
 
-/* If a single step writes all of an arena value, and its kernel can take on extra work such as an
-   addition or a bf16 copy, returns that kernel's description. Otherwise returns NULL. */
-const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value);
+/* Returns the epilogue of the step that writes an arena value, if a single step writes all of it,
+   and its kernel `can` do the extra work. Otherwise returns NULL. */
+struct gm_epilogue *gm_cuda_epilogue_of(const struct work *w, uint64_t value, unsigned can);
 
 /* ---- fuse_place.c ---- */
 

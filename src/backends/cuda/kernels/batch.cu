@@ -1,6 +1,7 @@
 /* Many launches of one kernel as a single launch (batch.h). An optimizer's update has a few short
    kernels for each of hundreds of tensors, which would take longer to start than to run. */
 #include "backends/cuda/kernels/batch.h"
+#include "backends/cuda/kernels/table.h"
 #include "kernels/check.cl"
 #include "kernels/groups/map.cl"
 #include "kernels/groups/sum.cl"
@@ -20,7 +21,7 @@ GM_FN void gm_batch_plain_item(gm_u64 kind, const gm_u64 *w, gm_u64 i)
                            GM_BATCH_FLOATS(4), GM_BATCH_F32(5), GM_BATCH_F32(6), (gm_u32)w[7]);
 }
 
-GM_GROUP_KERNEL(256) void gm_k_batch(const struct gm_batch batch GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(batch, const struct gm_batch batch)
 {
     GM_LOCAL GM_ALIGNED16 float sets[8 * GM_LANES_PITCH];
     const gm_u32 pitch = (gm_u32)batch.member_words;

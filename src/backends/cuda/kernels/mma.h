@@ -1,5 +1,4 @@
-/* What a warp does together on tensor cores, and instructions that are near enough for fast/1.
-   Tests put their own in its place.
+/* What a warp does together on tensor cores. Tests put their own in its place.
 
    Lane: group = lane / 4, place = lane % 4. Of a product c (16, 8) += a (16, 16) . b (16, 8) in
    bf16 with sums in f32, each word holding two values side by side, the first in its lower half:
@@ -88,12 +87,6 @@ GM_FN void gm_copy_16(void *target, const void *source, bool there)
     *static_cast<gm_u4 *>(target) = there ? __ldg(static_cast<const gm_u4 *>(source)) : gm_u4{};
 }
 
-GM_FN void gm_copy_8(void *target, const void *source, bool there)
-{
-    (void)target, (void)source, (void)there;
-    __trap();
-}
-
 GM_FN void gm_copies_await()
 {
 }
@@ -140,14 +133,6 @@ GM_FN void gm_copy_16(void *target, const void *source, bool there)
                  : "memory");
 }
 
-GM_FN void gm_copy_8(void *target, const void *source, bool there)
-{
-    asm volatile("cp.async.ca.shared.global [%0], [%1], 8, %2;"
-                 :
-                 : "r"(gm_local_address(target)), "l"(source), "r"(there ? 8 : 0)
-                 : "memory");
-}
-
 GM_FN void gm_copies_await()
 {
     asm volatile("cp.async.wait_all;" : : : "memory");
@@ -179,23 +164,6 @@ GM_FN gm_u32 *gm_local_given()
     return gm_given;
 }
 
-/* 2^x by the device's own instruction, which is near enough for fast/1. Results below 2^-126 are
-   flushed to zero: to keep them takes a comparison and two multiplications more. */
-GM_FN float gm_exp2(float x)
-{
-    float y;
-    asm("ex2.approx.ftz.f32 %0, %1;" : "=f"(y) : "f"(x));
-    return y;
-}
-
-/* 1 / x, likewise. */
-GM_FN float gm_reciprocal(float x)
-{
-    float y;
-    asm("rcp.approx.f32 %0, %1;" : "=f"(y) : "f"(x));
-    return y;
-}
-
 /* Whether it is so for a lane of the warp. */
 GM_FN bool gm_any(bool x)
 {
@@ -206,19 +174,6 @@ GM_FN bool gm_any(bool x)
 GM_FN gm_u32 gm_lane_value(gm_u32 x, gm_u32 lane)
 {
     return __shfl_sync(0xffffffffu, x, lane);
-}
-
-/* Of the four lanes of a group. */
-GM_FN float gm_quad_max(float x)
-{
-    x = fmaxf(x, __shfl_xor_sync(0xffffffffu, x, 1));
-    return fmaxf(x, __shfl_xor_sync(0xffffffffu, x, 2));
-}
-
-GM_FN float gm_quad_sum(float x)
-{
-    x += __shfl_xor_sync(0xffffffffu, x, 1);
-    return x + __shfl_xor_sync(0xffffffffu, x, 2);
 }
 
 #endif

@@ -19,9 +19,7 @@
      1,024 keys, and the segments' sums are added in order.
    - The denominator takes e unrounded, by the sum rule. Within a block of 4,096 keys, key j goes to
      partial sum j % 32, and a fixed tree adds the 32 partial sums. The blocks' sums are added in
-     the same way. There is no third level, so T is at most 4,096 * 4,096.
-
-   GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
+     the same way. There is no third level, so T is at most 4,096 * 4,096. */
 #include "backends/cuda/kernels/tensor_attention_tile.h"
 #include "kernels/num/sum.h"
 
@@ -178,8 +176,7 @@ static __device__ __forceinline__ void gm_ta_values_pass(
    blockIdx.x selects 128 queries. `grid_y` is (batch * heads + head) * parts + part, where a head's
    output panels are divided into gm_ta_blocks_per_head parts. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float *m, float *l,
-                                                     float *o, gm_u32 *copy, gm_u64 grid_y)
+static __device__ __forceinline__ void gm_ta_forward(const gm_attention_args &x, gm_u64 grid_y)
 {
     constexpr int OUT_PANELS = GM_TA_MADE<PANELS>;
     gm_ta_pair<PANELS> *stages = gm_ta_shared_stages<PANELS, gm_ta_pair<PANELS>>();
@@ -210,32 +207,19 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
             const gm_u32 dim = GM_AT_DIM * panel + gm_at_column(j, 0);
             const float even = gm_f32_canonical(GM_DIV(total[j][2 * half], sum[half]));
             const float odd = gm_f32_canonical(GM_DIV(total[j][2 * half + 1], sum[half]));
-            if (dim < x.dims && o != nullptr)
-                o[head + dim] = even, o[head + dim + 1] = odd;
-            if (dim < x.dims && copy != nullptr)
-                copy[(head + dim) / 2] = gm_bf16_pair(even, odd);
+            if (dim < x.dims && x.end.y != nullptr)
+                x.end.y[head + dim] = even, x.end.y[head + dim + 1] = odd;
+            if (dim < x.dims && x.end.copy != nullptr)
+                x.end.copy[(head + dim) / 2] = gm_bf16_pair(even, odd);
         }
         if (gm_at_place() == 0 && panel == 0) {
-            m[p.plane * x.t_count + query] = gm_f32_canonical(row_max[half]);
-            l[p.plane * x.t_count + query] = sum[half];
+            x.m[p.plane * x.t_count + query] = gm_f32_canonical(row_max[half]);
+            x.l[p.plane * x.t_count + query] = sum[half];
         }
     }
 }
 
-#define GM_TA_FORWARD(name, panels)                                                                \
-    GM_GROUP_KERNEL(256)                                                                           \
-    void gm_k_##name(const gm_half *q, const gm_half *k, const gm_half *v, float *m, float *l,     \
-                     float *o, gm_u32 *copy, const gm_u32 *first, gm_u32 t_count, gm_u32 heads,    \
-                     gm_u32 kv_heads, gm_u32 dims, gm_u32 causal, float scale GM_GROUP_PARAMS)     \
-    {                                                                                              \
-        const gm_ta_args x = {q,     k,       v,     nullptr,  nullptr, nullptr, nullptr,          \
-                              first, t_count, heads, kv_heads, dims,    causal,  scale};           \
-        gm_ta_forward<panels>(x, m, l, o, copy, GM_GROUP(1));                                      \
-    }
-
-/* The four kernels serve heads of up to 64, 128, 256 and 512 dimensions. The host takes the
-   smallest that fits (src/backends/common/lower/lower_gpu_attention.c). */
-GM_TA_FORWARD(tensor_attention, 1)
-GM_TA_FORWARD(tensor_attention_128, 2)
-GM_TA_FORWARD(tensor_attention_256, 4)
-GM_TA_FORWARD(tensor_attention_512, 8)
+GM_TA_KERNEL(tensor_attention, gm_ta_forward, gm_ta_pair)
+GM_TA_KERNEL(tensor_attention_128, gm_ta_forward, gm_ta_pair)
+GM_TA_KERNEL(tensor_attention_256, gm_ta_forward, gm_ta_pair)
+GM_TA_KERNEL(tensor_attention_512, gm_ta_forward, gm_ta_pair)

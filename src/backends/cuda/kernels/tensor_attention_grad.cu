@@ -21,9 +21,7 @@
    - Under grouped-query attention, every query head writes its own dk and dv, and
      gm_k_attention_tile_heads adds them in order.
 
-   The launches are in src/backends/common/lower/lower_gpu_attention.c.
-
-   GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
+   The launches are in src/backends/common/lower/lower_gpu_attention.c. */
 #include "backends/cuda/kernels/tensor_attention_tile.h"
 
 /* Ends a segment of 1,024 positions: adds the accumulators to the running total in y, or to +0 for
@@ -74,7 +72,7 @@ static __device__ __forceinline__ gm_ta_slope gm_ta_score_grad(float score, floa
    gm_ta_blocks_per_head parts. Here and below, gm_late keeps the output's addresses from occupying
    registers throughout the loop. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *dq, gm_u64 grid_y)
+static __device__ __forceinline__ void gm_ta_grad_q(const gm_attention_args &x, gm_u64 grid_y)
 {
     constexpr int STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS>;
     gm_ta_pair<PANELS> *stages = gm_ta_shared_stages<PANELS, gm_ta_pair<PANELS>>();
@@ -85,7 +83,7 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
     const gm_ta_head<const gm_half> k = gm_ta_operand_head(x.k, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> v = gm_ta_operand_head(x.v, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> d_o = gm_ta_operand_head(x.d_o, x, p.batch, x.heads, p.head);
-    const gm_ta_head<float> y = gm_ta_output_head(dq, x, p);
+    const gm_ta_head<float> y = gm_ta_output_head(x.end.y, x, p);
     const gm_ta_sight sight = gm_ta_visible_keys(x, p);
     const gm_u32 begin = sight.begin, end = sight.end;
     gm_u32 queries[PANELS][GM_AT_STEPS][4], d_outs[PANELS][GM_AT_STEPS][4];
@@ -139,9 +137,9 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
    (B, blocks). With packed samples or a sliding window, the loop for dk and dv stops there. The
    queries' first keys, `first` (B, T), need not ascend, so one warp scans all queries behind its
    block. The grid is (sets of 8 blocks, B). */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_attention_ends(const gm_u32 *first, gm_u32 *ends, gm_u32 t_count GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_attention_ends, const gm_u32 *first, gm_u32 *ends, gm_u32 t_count)
 {
+    static_assert(gm_row_tensor_attention_ends.rows == GM_AT_ROWS);
     const gm_u32 blocks = (t_count + GM_AT_ROWS - 1) / GM_AT_ROWS;
     const gm_u32 block = blockIdx.x * 8 + threadIdx.x / 32, after = (block + 1) * GM_AT_ROWS;
     const gm_u64 batch = GM_GROUP(1);
@@ -165,8 +163,8 @@ template <gm_u32 PANELS> struct gm_ta_queries {
 /* Loads m, l, D and the first visible key of the 64 queries from `first` on into a stage. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_stats_fetch(gm_ta_queries<PANELS> &to,
-                                                         const gm_ta_args &x, const gm_ta_plane &p,
-                                                         gm_u32 first)
+                                                         const gm_attention_args &x,
+                                                         const gm_ta_plane &p, gm_u32 first)
 {
     const gm_u32 query = first + threadIdx.x;
     if (threadIdx.x >= GM_AT_TILE)
@@ -180,18 +178,18 @@ static __device__ __forceinline__ void gm_ta_stats_fetch(gm_ta_queries<PANELS> &
 
 /* Returns the thread's mask for the tile of queries that begins at `first`, where the thread
    block's keys begin at `key_first`. Bit i is set if the score [i / 4][i % 4] is visible. */
-static __device__ __forceinline__ gm_u32 gm_ta_visible_queries_mask(const gm_ta_args &x,
+static __device__ __forceinline__ gm_u32 gm_ta_visible_queries_mask(const gm_attention_args &x,
                                                                     const gm_u32 *begins,
                                                                     gm_u32 key_first, gm_u32 first)
 {
-    if (!(x.causal & GM_TA_FIRST) && first + GM_AT_TILE <= x.t_count &&
+    if (x.first == nullptr && first + GM_AT_TILE <= x.t_count &&
         (!x.causal || key_first + gm_at_row(2) <= first))
         return ~0u;
     gm_u32 mask = 0;
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
         const gm_u32 column = gm_at_column(i / 4, i % 4), key = key_first + gm_at_row(i % 4);
-        const bool in_time = !(x.causal & GM_TA_CAUSAL) || key <= first + column;
+        const bool in_time = !x.causal || key <= first + column;
         mask |= (gm_u32)(key >= begins[column] && in_time) << i;
     }
     return mask;
@@ -217,8 +215,7 @@ static __device__ __forceinline__ void gm_ta_score_grads(float s[GM_AT_COLUMNS][
    is batch * heads + head. The scores are computed transposed, as k . q^T, so that p^T and ds^T are
    already laid out as the next matmuls' A fragments. */
 template <gm_u32 PANELS, bool DK, bool DV>
-static __device__ __forceinline__ void gm_ta_grad_kv(const gm_ta_args &x, const gm_u32 *ends,
-                                                     float *dk, float *dv,
+static __device__ __forceinline__ void gm_ta_grad_kv(const gm_attention_args &x,
                                                      gm_ta_queries<PANELS> *stages, gm_u64 plane,
                                                      gm_u32 panel)
 {
@@ -230,8 +227,8 @@ static __device__ __forceinline__ void gm_ta_grad_kv(const gm_ta_args &x, const 
     const gm_ta_head<const gm_half> k = gm_ta_operand_head(x.k, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> v = gm_ta_operand_head(x.v, x, p.batch, x.kv_heads, p.kv_head);
     const gm_u32 blocks = (x.t_count + GM_AT_ROWS - 1) / GM_AT_ROWS;
-    const gm_u32 begin = x.causal & GM_TA_CAUSAL ? p.first : 0;
-    const gm_u32 end = x.causal & GM_TA_FIRST ? ends[p.batch * blocks + blockIdx.x] : x.t_count;
+    const gm_u32 begin = x.causal ? p.first : 0;
+    const gm_u32 end = x.first != nullptr ? x.ends[p.batch * blocks + blockIdx.x] : x.t_count;
     gm_u32 keys[PANELS][GM_AT_STEPS][4], values[PANELS][GM_AT_STEPS][4];
     float acc_k[OUT_PANELS * GM_AT_COLUMNS][4] = {}, acc_v[OUT_PANELS * GM_AT_COLUMNS][4] = {};
     float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4];
@@ -249,10 +246,10 @@ static __device__ __forceinline__ void gm_ta_grad_kv(const gm_ta_args &x, const 
     auto close = [&](gm_u32 at) {
         const bool is_first = gm_ta_is_one_segment(begin, at);
         if (DK)
-            gm_ta_segment_store<OUT_PANELS>(gm_ta_output_head(dk, x, p), panel, gm_late(p.first),
-                                            acc_k, is_first);
+            gm_ta_segment_store<OUT_PANELS>(gm_ta_output_head(x.end.y, x, p), panel,
+                                            gm_late(p.first), acc_k, is_first);
         if (DV)
-            gm_ta_segment_store<OUT_PANELS>(gm_ta_output_head(dv, x, p), panel, gm_late(p.first),
+            gm_ta_segment_store<OUT_PANELS>(gm_ta_output_head(x.dv, x, p), panel, gm_late(p.first),
                                             acc_v, is_first);
     };
     gm_at_zero(dp);
@@ -284,73 +281,31 @@ static __device__ __forceinline__ void gm_ta_grad_kv(const gm_ta_args &x, const 
     close(end);
 }
 
-/* Gives dk and dv to separate thread blocks, because registers cannot hold both for a head of
-   several panels. blockIdx.x selects 128 keys. An odd `grid_y` computes dk and an even one dv, and
-   grid_y / 2 is numbered as in gm_ta_grad_q. */
+/* blockIdx.x selects 128 keys. Registers hold both dk and dv only for a head of one panel, whose
+   `grid_y` is the plane. Otherwise an odd `grid_y` computes dk and an even one dv, and grid_y / 2
+   is numbered as in gm_ta_grad_q. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_grad_kv_split(const gm_ta_args &x, const gm_u32 *ends,
-                                                           float *dk, float *dv, gm_u64 grid_y)
+static __device__ __forceinline__ void gm_ta_grad_kv_passes(const gm_attention_args &x,
+                                                            gm_u64 grid_y)
 {
     gm_ta_queries<PANELS> *stages = gm_ta_shared_stages<PANELS, gm_ta_queries<PANELS>>();
-    const gm_u64 plane = grid_y / 2 / gm_ta_blocks_per_head<PANELS>(x.dims);
-    const gm_u32 panel = grid_y / 2 % gm_ta_blocks_per_head<PANELS>(x.dims) * GM_TA_MADE<PANELS>;
-    if (grid_y % 2 != 0)
-        gm_ta_grad_kv<PANELS, true, false>(x, ends, dk, dv, stages, plane, panel);
-    else
-        gm_ta_grad_kv<PANELS, false, true>(x, ends, dk, dv, stages, plane, panel);
-}
-
-/* GM_TA_GRADIENT declares a kernel, and GM_TA_GIVEN collects its parameters as gm_ta_args. A
-   kernel's suffix is its largest head dimension, which is 64 where there is no suffix. */
-#define GM_TA_GRADIENT(name, ...)                                                                  \
-    GM_GROUP_KERNEL(256)                                                                           \
-    void gm_k_##name(const gm_half *q, const gm_half *k, const gm_half *v, const gm_half *d_o,     \
-                     const float *m, const float *l, const float *dots, __VA_ARGS__,               \
-                     const gm_u32 *first, gm_u32 t_count, gm_u32 heads, gm_u32 kv_heads,           \
-                     gm_u32 dims, gm_u32 causal, float scale GM_GROUP_PARAMS)
-#define GM_TA_GIVEN                                                                                \
-    {                                                                                              \
-        q, k, v, d_o, m, l, dots, first, t_count, heads, kv_heads, dims, causal, scale             \
+    if constexpr (PANELS == 1) {
+        gm_ta_grad_kv<1, true, true>(x, stages, grid_y, 0);
+    } else {
+        const gm_u32 parts = gm_ta_blocks_per_head<PANELS>(x.dims);
+        const gm_u32 panel = grid_y / 2 % parts * GM_TA_MADE<PANELS>;
+        if (grid_y % 2 != 0)
+            gm_ta_grad_kv<PANELS, true, false>(x, stages, grid_y / 2 / parts, panel);
+        else
+            gm_ta_grad_kv<PANELS, false, true>(x, stages, grid_y / 2 / parts, panel);
     }
-
-GM_TA_GRADIENT(tensor_attention_grad_q, float *dq)
-{
-    gm_ta_grad_q<1>(GM_TA_GIVEN, dq, GM_GROUP(1));
 }
 
-GM_TA_GRADIENT(tensor_attention_grad_q_128, float *dq)
-{
-    gm_ta_grad_q<2>(GM_TA_GIVEN, dq, GM_GROUP(1));
-}
-
-GM_TA_GRADIENT(tensor_attention_grad_q_256, float *dq)
-{
-    gm_ta_grad_q<4>(GM_TA_GIVEN, dq, GM_GROUP(1));
-}
-
-GM_TA_GRADIENT(tensor_attention_grad_q_512, float *dq)
-{
-    gm_ta_grad_q<8>(GM_TA_GIVEN, dq, GM_GROUP(1));
-}
-
-/* Computes dk and dv together, for heads of one panel. The grid is (sets of 128 keys, B * H). */
-GM_TA_GRADIENT(tensor_attention_grad_kv, const gm_u32 *ends, float *dk, float *dv)
-{
-    gm_ta_grad_kv<1, true, true>(GM_TA_GIVEN, ends, dk, dv,
-                                 gm_ta_shared_stages<1, gm_ta_queries<1>>(), GM_GROUP(1), 0);
-}
-
-GM_TA_GRADIENT(tensor_attention_grad_kv_128, const gm_u32 *ends, float *dk, float *dv)
-{
-    gm_ta_grad_kv_split<2>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
-}
-
-GM_TA_GRADIENT(tensor_attention_grad_kv_256, const gm_u32 *ends, float *dk, float *dv)
-{
-    gm_ta_grad_kv_split<4>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
-}
-
-GM_TA_GRADIENT(tensor_attention_grad_kv_512, const gm_u32 *ends, float *dk, float *dv)
-{
-    gm_ta_grad_kv_split<8>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
-}
+GM_TA_KERNEL(tensor_attention_grad_q, gm_ta_grad_q, gm_ta_pair)
+GM_TA_KERNEL(tensor_attention_grad_q_128, gm_ta_grad_q, gm_ta_pair)
+GM_TA_KERNEL(tensor_attention_grad_q_256, gm_ta_grad_q, gm_ta_pair)
+GM_TA_KERNEL(tensor_attention_grad_q_512, gm_ta_grad_q, gm_ta_pair)
+GM_TA_KERNEL(tensor_attention_grad_kv, gm_ta_grad_kv_passes, gm_ta_queries)
+GM_TA_KERNEL(tensor_attention_grad_kv_128, gm_ta_grad_kv_passes, gm_ta_queries)
+GM_TA_KERNEL(tensor_attention_grad_kv_256, gm_ta_grad_kv_passes, gm_ta_queries)
+GM_TA_KERNEL(tensor_attention_grad_kv_512, gm_ta_grad_kv_passes, gm_ta_queries)

@@ -30,19 +30,11 @@
 #define GM_CUDA_TENSOR_ATTENTION_TILE_H
 
 #include "backends/cuda/kernels/attention_tile.h"
-#include "backends/cuda/kernels/bf16.h"
-#include "backends/cuda/kernels/tensor_attention.h"
 #include "kernels/num/dot.h"
 #include "kernels/num/exp.h"
 
-enum {
-    /* Shared memory holds at most this many panels of one operand. */
-    GM_TA_WIDE = 4,
-    /* `causal` has one bit for a causal mask, and one if each query has a first visible key, as
-       with packed samples and sliding windows. */
-    GM_TA_CAUSAL = 1,
-    GM_TA_FIRST = 2
-};
+/* Shared memory holds at most this many panels of one operand. */
+enum { GM_TA_WIDE = 4 };
 
 /* GM_TA_MADE is the number of output panels that a thread block computes. GM_TA_STREAMED says that
    a head is so wide that the block's own rows are reloaded for every tile. */
@@ -137,21 +129,6 @@ static __device__ __forceinline__ void gm_ta_accumulators_flush(
     }
 }
 
-/* The forward and backward kernels share these arguments, for B sequences of T = t_count tokens and
-   H = `heads` query heads of `dims` dimensions. */
-struct gm_ta_args {
-    /* An operand has one row for each token, with all its heads, padded to a multiple of 32
-       elements. d_o is the output's gradient. */
-    const gm_half *q, *k, *v, *d_o;
-    /* The backward pass reads each query's maximum score, its softmax denominator and its
-       sum(d_o * o), all of shape (B, H, T). */
-    const float *m, *l, *dots;
-    /* Each query's first visible key, of shape (B, T), is read only if `causal` has GM_TA_FIRST. */
-    const gm_u32 *first;
-    gm_u32 t_count, heads, kv_heads, dims, causal;
-    float scale;
-};
-
 /* One head of a sequence is a matrix (rows, dims) with a row stride of `step` elements. */
 template <class T> struct gm_ta_head {
     T *at;
@@ -166,7 +143,8 @@ struct gm_ta_plane {
     gm_u32 first;
 };
 
-static __device__ __forceinline__ gm_ta_plane gm_ta_plane_of(gm_u64 plane, const gm_ta_args &x)
+static __device__ __forceinline__ gm_ta_plane gm_ta_plane_of(gm_u64 plane,
+                                                             const gm_attention_args &x)
 {
     gm_ta_plane p;
     p.plane = plane;
@@ -179,7 +157,7 @@ static __device__ __forceinline__ gm_ta_plane gm_ta_plane_of(gm_u64 plane, const
 
 /* Returns one head of a padded bf16 operand that has `heads` heads. */
 static __device__ __forceinline__ gm_ta_head<const gm_half> gm_ta_operand_head(
-    const gm_half *x, const gm_ta_args &args, gm_u64 batch, gm_u32 heads, gm_u64 head)
+    const gm_half *x, const gm_attention_args &args, gm_u64 batch, gm_u32 heads, gm_u64 head)
 {
     const gm_u64 step = (heads * args.dims + 31) / 32 * 32;
     return {x + batch * args.t_count * step + head * args.dims, step, args.t_count, args.dims};
@@ -187,7 +165,7 @@ static __device__ __forceinline__ gm_ta_head<const gm_half> gm_ta_operand_head(
 
 /* Returns the plane's head of an unpadded f32 output (B, T, H * dims). */
 static __device__ __forceinline__ gm_ta_head<float> gm_ta_output_head(float *y,
-                                                                      const gm_ta_args &args,
+                                                                      const gm_attention_args &args,
                                                                       const gm_ta_plane &p)
 {
     const gm_u64 step = args.heads * args.dims;
@@ -204,12 +182,12 @@ template <gm_u32 PANELS> static __device__ __forceinline__ gm_u32 gm_ta_blocks_p
 /* ---- masks ---- */
 
 /* Returns the first key that a query sees, or T for a query past the end, which sees none. */
-static __device__ __forceinline__ gm_u32 gm_ta_first_key(const gm_ta_args &x, gm_u64 batch,
+static __device__ __forceinline__ gm_u32 gm_ta_first_key(const gm_attention_args &x, gm_u64 batch,
                                                          gm_u32 query)
 {
     if (query >= x.t_count)
         return x.t_count;
-    const gm_u32 first = x.causal & GM_TA_FIRST ? x.first[batch * x.t_count + query] : 0;
+    const gm_u32 first = x.first != nullptr ? x.first[batch * x.t_count + query] : 0;
     return first < query ? first : query;
 }
 
@@ -233,7 +211,7 @@ struct gm_ta_sight {
 
 /* Finds the visible keys. Every warp scans all 128 queries, whose first keys need not ascend, so
    the warps agree on the loop's bounds without a barrier. */
-static __device__ __forceinline__ gm_ta_sight gm_ta_visible_keys(const gm_ta_args &x,
+static __device__ __forceinline__ gm_ta_sight gm_ta_visible_keys(const gm_attention_args &x,
                                                                  const gm_ta_plane &p)
 {
     gm_ta_sight s;
@@ -244,12 +222,12 @@ static __device__ __forceinline__ gm_ta_sight gm_ta_visible_keys(const gm_ta_arg
         least = begin < least ? begin : least;
     }
     s.begin = gm_ta_warp_min(least) / GM_AT_TILE * GM_AT_TILE;
-    s.end = gm_at_end(x.t_count, p.first + GM_AT_ROWS - 1, x.causal & GM_TA_CAUSAL);
+    s.end = gm_at_end(x.t_count, p.first + GM_AT_ROWS - 1, x.causal);
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
         const gm_u32 query = p.first + gm_at_row(2 * half);
         s.begins[half] = gm_ta_first_key(x, p.batch, query);
-        s.counts[half] = gm_at_end(x.t_count, query, x.causal & GM_TA_CAUSAL) - s.begins[half];
+        s.counts[half] = gm_at_end(x.t_count, query, x.causal) - s.begins[half];
     }
     return s;
 }
@@ -321,13 +299,26 @@ template <gm_u32 PANELS, class STAGE> static __device__ __forceinline__ STAGE *g
 {
     enum { STAGES = gm_ta_pair<PANELS>::STAGES };
     if constexpr (PANELS == 2) {
-        static_assert(STAGES * sizeof(STAGE) <= GM_TA_LOCAL_BYTES, "what the host asks for");
         return reinterpret_cast<STAGE *>(gm_local_given());
     } else {
         __shared__ __align__(16) STAGE stages[STAGES];
         return stages;
     }
 }
+
+/* Defines the kernel of a row of kernels/tensor.def as BODY<PANELS>(x, grid_y), and holds the row
+   to what that function does with its pipeline of STAGE<PANELS>. */
+#define GM_TA_KERNEL(name, BODY, STAGE)                                                            \
+    GM_TENSOR_KERNEL(name, const gm_attention_args x)                                              \
+    {                                                                                              \
+        constexpr gm_kernel_row ROW = gm_row_##name;                                               \
+        constexpr gm_u32 PANELS = ROW.dims / GM_AT_DIM;                                            \
+        static_assert(ROW.threads == GM_AT_ITEMS && ROW.rows == GM_AT_ROWS);                       \
+        static_assert(ROW.cols == GM_TA_MADE<PANELS> * GM_AT_DIM);                                 \
+        static_assert(ROW.stages == gm_ta_pair<PANELS>::STAGES);                                   \
+        static_assert(ROW.shared_bytes == (PANELS == 2 ? ROW.stages * sizeof(STAGE<PANELS>) : 0)); \
+        BODY<PANELS>(x, GM_GROUP(1));                                                              \
+    }
 
 /* Loads one panel of the warp's 16 rows straight from global memory, as A fragments. The thread
    block's rows begin at `first`. Rows past the end read row 0, and their results are never

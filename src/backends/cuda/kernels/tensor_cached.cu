@@ -15,10 +15,8 @@
 
    Tiles begin at multiples of 64 keys whatever the window, so that every mma sums the same 16 keys
    as in training. Hidden keys and dimensions past the head's end are loaded as zeros in both
-   operands. The head dimension must be a multiple of 8, because copies move 16 bytes.
-
-   GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
-#include "backends/cuda/kernels/mma.h"
+   operands. The head dimension must be a multiple of 8, because copies move 16 bytes. */
+#include "backends/cuda/kernels/table.h"
 #include "kernels/groups/cached.h"
 
 enum { GM_KV_STEPS = GM_CACHED_TILE / 16 };
@@ -75,9 +73,7 @@ GM_FN gm_u32 gm_kv_accumulator_head(gm_u32 i)
 /* Writes (k . q) * scale for the visible keys to `scores` (tokens * heads, keys). A head has at
    most 1,024 dimensions, so one accumulation suffices. The specification adds its sum to +0, which
    turns -0 into +0. The grid is (tiles of 64 keys, groups). */
-GM_GROUP_KERNEL(128)
-void gm_k_tensor_cached_scores(const float *q, float *scores, GM_CACHED_SHAPE,
-                               float scale GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_cached_scores, const float *q, float *scores, GM_CACHED_SHAPE, float scale)
 {
     GM_LOCAL GM_ALIGNED16 gm_kv_tile tiles[2];
     const gm_cached_group group =
@@ -114,9 +110,8 @@ void gm_k_tensor_cached_scores(const float *q, float *scores, GM_CACHED_SHAPE,
 /* Computes o = (weights . v) / sums. As in training, the accumulators restart at +0 at every
    multiple of 1,024 keys, and the sums of these segments are added in order. The grid is (tiles of
    64 dimensions, groups). */
-GM_GROUP_KERNEL(128)
-void gm_k_tensor_cached_values(const float *weights, const float *sums, float *o,
-                               GM_CACHED_SHAPE GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_cached_values, const float *weights, const float *sums, float *o,
+                 GM_CACHED_SHAPE)
 {
     GM_LOCAL GM_ALIGNED16 gm_kv_tile tiles[2];
     const gm_cached_group group =

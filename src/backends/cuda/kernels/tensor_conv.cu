@@ -15,9 +15,7 @@
    The tensor profiles define a term on padding as 0 * 0, but im2col can zero only the factor in b.
    The result is the same unless the factor in a is infinite or NaN. So wherever a window can miss
    the image, the host (common/lower/lower_gpu_conv.c) also runs gm_k_tensor_conv_again, which
-   repairs such rows.
-
-   GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
+   repairs such rows. */
 #include "backends/cuda/kernels/tensor_operand.h"
 #include "backends/cuda/kernels/tensor_stage.h"
 #include "kernels/groups/conv.h"
@@ -36,9 +34,8 @@
 /* Writes a range of b's columns and terms as the bf16 operand y, which has one padded row for each
    column. The ranges let the host limit its scratch memory. A thread block gathers 32 columns by 64
    terms through shared memory. */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_windows(const float *image, gm_u32 *y, GM_TV_SHAPE, gm_u32 column_first,
-                         gm_u32 column_count, gm_u32 term_first, gm_u32 term_count GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_windows, const float *image, gm_u32 *y, GM_TV_SHAPE, gm_u32 column_first,
+                 gm_u32 column_count, gm_u32 term_first, gm_u32 term_count)
 {
     __shared__ struct gm_conv c;
     /* The image coordinates of the 32 columns, and then of the 64 terms, are computed only once. */
@@ -48,7 +45,6 @@ void gm_k_tensor_windows(const float *image, gm_u32 *y, GM_TV_SHAPE, gm_u32 colu
     const gm_u32 column = blockIdx.x / k_tiles * 32, term = blockIdx.x % k_tiles * 64;
     /* Consecutive threads follow the image's rows: along k for grad_w, and otherwise along n. */
     const bool k_major = (flags & GM_CONV_GRAD_W) != 0;
-    (void)GM_GROUP(1);
     if (threadIdx.x == 0)
         c = gm_conv(nullptr, image, nullptr, nullptr, GM_TV_GIVEN, 0, 0, 0);
     __syncthreads();
@@ -74,9 +70,8 @@ void gm_k_tensor_windows(const float *image, gm_u32 *y, GM_TV_SHAPE, gm_u32 colu
 /* Recomputes each row of y whose row of a holds an infinity or NaN after rounding to bf16. A thread
    computes one element with the integer emulation of profile `tc`, and leaves out the terms on
    padding. For a finite row the kernel only scans a. The grid is (sets of 256 columns, rows). */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_conv_again(const float *a, const float *image, float *y, GM_TV_SHAPE,
-                            gm_u32 tc GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_conv_again, const float *a, const float *image, float *y, GM_TV_SHAPE,
+                 gm_u32 tc)
 {
     __shared__ struct gm_conv c;
     __shared__ bool warp_found[8];
@@ -176,8 +171,7 @@ static __device__ __forceinline__ void gm_tv_piece_store(gm_u32 *stage, const fl
 /* Each of the eight warps computes 32 x 32 of the tile, while the loads of the next stage are under
    way. Nothing is unfolded in global memory. Padding is a factor of +0 by definition here, so no
    result needs repair. */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_window_tiles(GM_WP_PARAMS)
+GM_TENSOR_KERNEL(tensor_window_tiles, GM_WP_PARAMS)
 {
     enum { TERMS = 2 * GM_TE_WORDS };
     __shared__ gm_wp p;
@@ -206,7 +200,7 @@ void gm_k_tensor_window_tiles(GM_WP_PARAMS)
             gm_tv_piece_load<GM_WP_COLS, false>(pieces[2], p, terms, threadIdx.x, along_k, wide);
         }
         if (k > begin)
-            gm_te_stage_multiply<32, false, false>(acc, a, row, b, col);
+            gm_te_stage_multiply<32, 32, false, false>(acc, a, row, b, col);
         __syncthreads();
         if (k < end && (k == begin || k % GM_DOT_SEGMENT != 0))
             continue;

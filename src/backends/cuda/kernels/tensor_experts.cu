@@ -14,9 +14,7 @@
    Every row must get the bits of a dense matmul with its expert's matrix, whichever rows share its
    tile. So K runs in ascending order, and one thread owns each result, without atomics. In bf16 the
    accumulators restart at +0 after each segment of 1,024 terms, and the segments' sums are added in
-   order.
-
-   GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
+   order. */
 #include "backends/cuda/kernels/tensor_stage.h"
 #include "kernels/groups/experts.h"
 
@@ -47,7 +45,7 @@ static __device__ __forceinline__ void gm_tx_segment_end(float acc[4][4], float 
    generation, where a decoded copy of the weights would cost more than the matmul. It then uses
    split-K to fill the GPU: slot s sums only segment s into y (segments, m, n), and
    gm_k_matmul_totals adds the segments in order. */
-GM_GROUP_KERNEL(128) void gm_k_tensor_experts(const float *a, GM_EX_PARAMS GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_experts, const float *a, GM_EX_PARAMS)
 {
     __shared__ __align__(16) gm_u32 stages[2][2][GM_EX_ROWS * GM_TE_WORDS];
     __shared__ float nf4[16];
@@ -93,9 +91,9 @@ GM_GROUP_KERNEL(128) void gm_k_tensor_experts(const float *a, GM_EX_PARAMS GM_GR
         if (row >= tile.count)
             continue;
         if (turned)
-            gm_te_stage_multiply<32, false, true>(acc, to_left, row, to_right, col);
+            gm_te_stage_multiply<32, 32, false, true>(acc, to_left, row, to_right, col);
         else
-            gm_te_stage_multiply<32, false, false>(acc, to_left, row, to_right, col);
+            gm_te_stage_multiply<32, 32, false, false>(acc, to_left, row, to_right, col);
         if ((term + 32) % GM_DOT_SEGMENT != 0 && term + 32 < end)
             continue;
         GM_UNROLL
@@ -109,7 +107,7 @@ GM_GROUP_KERNEL(128) void gm_k_tensor_experts(const float *a, GM_EX_PARAMS GM_GR
    arrives quantized. The weights are decoded and quantized here, in K blocks of 128 terms, into a
    single buffer whose barriers are in gm_ex_block_fetch. The accumulators never restart, so K must
    fit in one segment of this profile, which is 1,024 blocks. */
-GM_GROUP_KERNEL(128) void gm_k_tensor_experts_int8(const gm_u32 *a, GM_EX_PARAMS GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_experts_int8, const gm_u32 *a, GM_EX_PARAMS)
 {
     __shared__ __align__(16) gm_ex_block stage;
     const gm_ex_tile tile = gm_ex_tile_of(GM_EX_GIVEN, (gm_u32)GM_GROUP(1));

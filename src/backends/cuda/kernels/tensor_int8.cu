@@ -18,13 +18,9 @@
    Only the small tile has the registers for split-K and for the indirect left operand of a
    convolution.
 
-   The kernels share GM_TE_PRODUCT (tensor_product_tile.h) and the epilogue with the bf16 matmul.
-   But the host (common/lower/lower_int8.c) quantizes the weights b in slices, and launches one
-   thread block for each tile of a slice. So four parameters have other meanings here:
-   - `words` counts the 32-bit words of int8 values in a row.
-   - `flags` has the bits of kernels/num/int8.h.
-   - `segments` is the number of columns of y in the slice, and so the number of rows of b.
-   - `first` is the slice's first column in y. */
+   The kernels share their arguments and their epilogue with the bf16 matmul. The host
+   (common/lower/lower_int8.c) quantizes the weights b in slices, and launches one thread block for
+   each tile of a slice. */
 #include "backends/cuda/kernels/tensor_product_end.h"
 #include "backends/cuda/kernels/tensor_stage.h"
 #include "kernels/num/int8.h"
@@ -106,51 +102,47 @@ static __device__ __forceinline__ void gm_ti_block_accumulate(
 
 /* Computes one output tile within a slice of the weights' columns. Stores are checked only against
    the edges of y, so every slice but the last must consist of whole tiles. */
-template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_ti_matmul(GM_TE_PRODUCT)
+template <gm_u32 WARP_TILE>
+static __device__ __forceinline__ void gm_ti_matmul(const gm_matmul_args &x, gm_u64 grid_y)
 {
     __shared__ __align__(16) gm_ti_stages<WARP_TILE> stages;
-    const gm_u32 columns = segments, blocks = words / GM_INT8_WORDS;
-    const gm_u32 segment = gm_int8_segment_blocks(flags);
-    const bool indirect = WARP_TILE == 32 && (flags & GM_INT8_INDIRECT) != 0;
-    const bool split = WARP_TILE == 32 && (flags & GM_INT8_SPLIT) != 0;
-    const gm_u32 part = split ? (gm_u32)GM_GROUP(1) : 0, begin = part * segment;
+    const gm_u32 blocks = (x.k + GM_INT8_BLOCK - 1) / GM_INT8_BLOCK, words = blocks * GM_INT8_WORDS;
+    const gm_u32 segment = gm_int8_segment_blocks(x.flags);
+    const bool indirect = WARP_TILE == 32 && (x.flags & GM_INT8_INDIRECT) != 0;
+    const bool split = WARP_TILE == 32 && (x.flags & GM_INT8_SPLIT) != 0;
+    const gm_u32 part = split ? (gm_u32)grid_y : 0, begin = part * segment;
     const gm_u32 end = split && begin + segment < blocks ? begin + segment : blocks;
-    y += (gm_u64)part * m * n;
     const struct gm_tile_place place =
-        gm_tile_place(blockIdx.x, m, columns, 2 * WARP_TILE, 2 * WARP_TILE);
+        gm_tile_place(blockIdx.x, x.m, x.columns, 2 * WARP_TILE, 2 * WARP_TILE);
     /* Loads use `right`, which counts columns within the slice. The epilogue uses `tile.right`,
        which counts them within y. */
-    const gm_te_operand left = {a, words, place.row, m, 0},
-                        right = {b, words, place.col, columns, 0};
-    const gm_te_tile tile = {left,
-                             {b, words, first + place.col, n, 0},
-                             {y, bias, addend, copy, hashes, m, n, (flags & GM_INT8_BIAS) != 0},
-                             0,
-                             words};
+    const gm_te_operand left = {x.a, words, place.row, x.m, 0},
+                        right = {x.b, words, place.col, x.columns, 0};
+    const gm_te_tile tile = {
+        left, {x.b, words, x.first + place.col, x.n, 0}, gm_te_out_of(x, part), 0, words};
     float acc[WARP_TILE / 16][WARP_TILE / 8][4] = {};
     gm_ti_tile_load_async<WARP_TILE>(stages.a[0], left, begin, indirect);
     gm_ti_tile_load_async<WARP_TILE>(stages.b, right, begin);
     for (gm_u32 block = begin; block < end; block++) {
         if (block > begin && (block & (segment - 1)) == 0)
-            gm_te_segment_end<WARP_TILE>(
+            gm_te_segment_end<WARP_TILE, WARP_TILE>(
                 acc, tile.out, gm_late(place.row + threadIdx.x / 64 * WARP_TILE),
                 gm_late(tile.right.first + threadIdx.x / 32 % 2 * WARP_TILE), block == segment);
         gm_ti_block_accumulate<WARP_TILE>(acc, stages, left, right, block, block + 1 < end,
                                           indirect);
     }
-    gm_te_epilogue<WARP_TILE, sizeof stages>(acc, tile, end <= begin + segment, stages.a[0]);
+    gm_te_epilogue<WARP_TILE, WARP_TILE, sizeof stages>(acc, tile, end <= begin + segment,
+                                                        stages.a[0]);
 }
 
 /* Computes output tiles of 128 x 128, and can hash them for the result's Merkle tree. */
-GM_GROUP_KERNEL(128)
-void gm_k_tensor_int8_128(GM_TE_PRODUCT)
+GM_TENSOR_KERNEL(tensor_int8_128, const gm_matmul_args x)
 {
-    gm_ti_matmul<64>(GM_TE_GIVEN);
+    gm_ti_matmul<gm_row_tensor_int8_128.rows / 2>(x, GM_GROUP(1));
 }
 
 /* Computes output tiles of 64 x 64, for matmuls whose larger tiles would not fill the GPU. */
-GM_GROUP_KERNEL(128)
-void gm_k_tensor_int8_64(GM_TE_PRODUCT)
+GM_TENSOR_KERNEL(tensor_int8_64, const gm_matmul_args x)
 {
-    gm_ti_matmul<32>(GM_TE_GIVEN);
+    gm_ti_matmul<gm_row_tensor_int8_64.rows / 2>(x, GM_GROUP(1));
 }

@@ -10,9 +10,7 @@
    Fusion must change no bit. Each stage calls the same scalar function as its unfused kernel and
    rounds to f32, so a multiplication and the next stage's addition never become an fma. Column sums
    keep their serial order, and hashes cover the f32 values even if those are never stored. Rows of
-   a bf16 operand are padded with +0 to a multiple of 32 elements.
-
-   GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
+   a bf16 operand are padded with +0 to a multiple of 32 elements. */
 #include "backends/cuda/kernels/tensor_codes.h"
 #include "backends/cuda/kernels/tensor_map.h"
 #include "backends/cuda/kernels/tensor_operand.h"
@@ -199,23 +197,19 @@ static __device__ __forceinline__ void gm_tm_op_chain_run(float v[4], const gm_t
 }
 
 /* Runs the stages on 1,024 consecutive elements of the padded result in each thread block. */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_map(GM_TM_CHAIN GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_map, GM_TM_CHAIN)
 {
     float v[4] = {};
-    (void)gm_row_first;
     gm_tm_op_chain_run(v, gm_tm_thread_position(cols), GM_TM_GIVEN);
 }
 
 /* Works like gm_k_tensor_map, but writes `operand` in int8. The launch must cover all columns of y,
    and `cols` must be a multiple of 128, so that each warp holds one quantization block. */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_map_codes(GM_TM_CHAIN GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_map_codes, GM_TM_CHAIN)
 {
     const gm_tm_place at = gm_tm_thread_position(cols);
     gm_u32 *codes = reinterpret_cast<gm_u32 *>(operand);
     float v[4] = {};
-    (void)gm_row_first;
     if (at.row >= rows)
         return;
     operand = nullptr;
@@ -257,9 +251,8 @@ static __device__ __forceinline__ void gm_tm_branch_run(float v[4], float w[4], 
    The rows must be added one by one in ascending order, which rules out a tree reduction or
    atomics. So the thread block computes tiles of 32 x 32 with double buffering: one warp for each
    result sums its tile while the other warps start on the next. Rows past the end add +0. */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_map_sums(GM_TM_CHAIN, float *part, gm_u32 branch_stages, GM_TM_BRANCH(a),
-                          GM_TM_BRANCH(b) GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_map_sums, GM_TM_CHAIN, float *part, gm_u32 branch_stages, GM_TM_BRANCH(a),
+                 GM_TM_BRANCH(b))
 {
     __shared__ __align__(16) float tiles[2][1 + GM_TM_BRANCHES][32][32];
     const gm_tm_branch branches[GM_TM_BRANCHES] = {{a_w, a_y, a_operand, a_part},
@@ -362,14 +355,12 @@ template <bool CODES> static __device__ __forceinline__ void gm_tm_run_and_hash(
     gm_hash_store(nodes, first + blockIdx.x, tree);
 }
 
-GM_GROUP_KERNEL(256) void gm_k_tensor_map_hashes(GM_TM_HASHED GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_map_hashes, GM_TM_HASHED)
 {
-    (void)gm_row_first;
     gm_tm_run_and_hash<false>(GM_TM_HASHED_GIVEN);
 }
 
-GM_GROUP_KERNEL(256) void gm_k_tensor_map_hashes_codes(GM_TM_HASHED GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_map_hashes_codes, GM_TM_HASHED)
 {
-    (void)gm_row_first;
     gm_tm_run_and_hash<true>(GM_TM_HASHED_GIVEN);
 }

@@ -54,59 +54,48 @@ static __device__ __forceinline__ void gm_tn_row_write(float *__restrict__ y,
     }
 }
 
-/* The forward pass takes x (rows, n), the weight w and, for LayerNorm, the bias b. OPERAND is
-   gm_half for bf16 and gm_u32 for int8. */
-#define GM_TN_NORM(OPERAND)                                                                        \
-    const float *x, const float *w, const float *b, float *mean, float *rstd, float *y,            \
-        OPERAND *operand, gm_u64 rows, gm_u32 n, float eps
-
 /* Normalizes the warp's row, and saves its mean and reciprocal standard deviation for the backward
-   pass. */
+   pass. OPERAND is gm_half for a copy in bf16, and gm_u32 for one in int8. */
 template <class OPERAND>
-static __device__ __forceinline__ void gm_tn_row_normalize(GM_TN_NORM(OPERAND))
+static __device__ __forceinline__ void gm_tn_row_normalize(const gm_norm_args &in)
 {
     __shared__ __align__(16) float partials[8 * GM_LANES_PITCH];
     float *lanes = partials + threadIdx.x / 32 * GM_LANES_PITCH;
-    const gm_u32 lane = threadIdx.x % 32;
-    const gm_u64 row = gm_lanes_row(blockIdx.x, rows);
+    const gm_u32 lane = threadIdx.x % 32, n = in.n;
+    const gm_u64 row = gm_lanes_row(blockIdx.x, in.rows);
+    const float *x = in.x + row * n;
     float centre = 0.0f, squares = 0.0f;
-    x += row * n;
-    if (mean != nullptr) {
+    if (in.mean != nullptr) {
         for (gm_u32 i = lane; i < n; i += 32)
             centre += x[i];
         centre = GM_DIV(gm_lanes_sum(centre, lanes, lane), (float)n);
     }
     for (gm_u32 i = lane; i < n; i += 32)
         squares = GM_FMA(x[i] - centre, x[i] - centre, squares);
-    const float scale = gm_norm_rstd(GM_DIV(gm_lanes_sum(squares, lanes, lane), (float)n), eps);
-    gm_tn_row_write(y, operand, rows, row, n, [&](gm_u32 i) {
-        return mean != nullptr ? gm_layernorm_y(x[i], w[i], b[i], centre, scale)
-                               : gm_rmsnorm_y(x[i], w[i], scale);
-    });
-    if (lane == 0 && mean != nullptr)
-        mean[row] = gm_f32_canonical(centre);
+    const float scale = gm_norm_rstd(GM_DIV(gm_lanes_sum(squares, lanes, lane), (float)n), in.eps);
+    gm_tn_row_write(
+        in.end.y, reinterpret_cast<OPERAND *>(in.end.copy), in.rows, row, n, [&](gm_u32 i) {
+            return in.mean != nullptr ? gm_layernorm_y(x[i], in.w[i], in.end.bias[i], centre, scale)
+                                      : gm_rmsnorm_y(x[i], in.w[i], scale);
+        });
+    if (lane == 0 && in.mean != nullptr)
+        in.mean[row] = gm_f32_canonical(centre);
     if (lane == 0)
-        rstd[row] = gm_f32_canonical(scale);
+        in.rstd[row] = gm_f32_canonical(scale);
 }
-
-/* The optional `addend`, such as the residual branch's gradient, is added last. It has the shape of
-   dx and must not overlap dx. */
-#define GM_TN_GRAD(OPERAND)                                                                        \
-    const float *x, const float *w, const float *mean, const float *rstd, const float *dy,         \
-        const float *addend, float *dx, OPERAND *operand, gm_u64 rows, gm_u32 n
 
 /* Computes dx = ((g - mean(g)) - h * mean(g * h)) * rstd for the warp's row, where g = dy * w and h
    is the normalized x. RMSNorm leaves out mean(g). */
-template <class OPERAND> static __device__ __forceinline__ void gm_tn_row_grad(GM_TN_GRAD(OPERAND))
+template <class OPERAND>
+static __device__ __forceinline__ void gm_tn_row_grad(const gm_norm_args &in)
 {
     __shared__ __align__(16) float partials[8 * GM_LANES_PITCH];
     float *lanes = partials + threadIdx.x / 32 * GM_LANES_PITCH;
-    const gm_u32 lane = threadIdx.x % 32;
-    const gm_u64 row = gm_lanes_row(blockIdx.x, rows);
-    const float centre = mean != nullptr ? mean[row] : 0.0f, scale = rstd[row];
+    const gm_u32 lane = threadIdx.x % 32, n = in.n;
+    const gm_u64 row = gm_lanes_row(blockIdx.x, in.rows);
+    const float centre = in.mean != nullptr ? in.mean[row] : 0.0f, scale = in.rstd[row];
+    const float *x = in.x + row * n, *dy = in.dy + row * n, *w = in.w;
     float lane_g = 0.0f, lane_gh = 0.0f;
-    x += row * n;
-    dy += row * n;
     for (gm_u32 i = lane; i < n; i += 32) {
         const float g = dy[i] * w[i];
         lane_g += g;
@@ -114,34 +103,31 @@ template <class OPERAND> static __device__ __forceinline__ void gm_tn_row_grad(G
     }
     const float mean_g = GM_DIV(gm_lanes_sum(lane_g, lanes, lane), (float)n);
     const float mean_gh = GM_DIV(gm_lanes_sum(lane_gh, lanes, lane), (float)n);
-    gm_tn_row_write(dx, operand, rows, row, n, [&](gm_u32 i) {
-        const float v = mean != nullptr
-                            ? gm_layernorm_dx(x[i], w[i], centre, scale, dy[i], mean_g, mean_gh)
-                            : gm_rmsnorm_dx(x[i], w[i], scale, dy[i], mean_gh);
-        return addend != nullptr ? gm_f32_canonical(v + addend[row * n + i]) : v;
-    });
+    gm_tn_row_write(
+        in.end.y, reinterpret_cast<OPERAND *>(in.end.copy), in.rows, row, n, [&](gm_u32 i) {
+            const float v = in.mean != nullptr
+                                ? gm_layernorm_dx(x[i], w[i], centre, scale, dy[i], mean_g, mean_gh)
+                                : gm_rmsnorm_dx(x[i], w[i], scale, dy[i], mean_gh);
+            return in.end.addend != nullptr ? gm_f32_canonical(v + in.end.addend[row * n + i]) : v;
+        });
 }
 
-GM_GROUP_KERNEL(256) void gm_k_tensor_norm(GM_TN_NORM(gm_half) GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_norm, const gm_norm_args in)
 {
-    (void)gm_row_first;
-    gm_tn_row_normalize(x, w, b, mean, rstd, y, operand, rows, n, eps);
+    gm_tn_row_normalize<gm_half>(in);
 }
 
-GM_GROUP_KERNEL(256) void gm_k_tensor_norm_codes(GM_TN_NORM(gm_u32) GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_norm_codes, const gm_norm_args in)
 {
-    (void)gm_row_first;
-    gm_tn_row_normalize(x, w, b, mean, rstd, y, operand, rows, n, eps);
+    gm_tn_row_normalize<gm_u32>(in);
 }
 
-GM_GROUP_KERNEL(256) void gm_k_tensor_norm_grad(GM_TN_GRAD(gm_half) GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_norm_grad, const gm_norm_args in)
 {
-    (void)gm_row_first;
-    gm_tn_row_grad(x, w, mean, rstd, dy, addend, dx, operand, rows, n);
+    gm_tn_row_grad<gm_half>(in);
 }
 
-GM_GROUP_KERNEL(256) void gm_k_tensor_norm_grad_codes(GM_TN_GRAD(gm_u32) GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_norm_grad_codes, const gm_norm_args in)
 {
-    (void)gm_row_first;
-    gm_tn_row_grad(x, w, mean, rstd, dy, addend, dx, operand, rows, n);
+    gm_tn_row_grad<gm_u32>(in);
 }

@@ -10,7 +10,7 @@
 #ifndef GM_CUDA_TENSOR_OPERAND_H
 #define GM_CUDA_TENSOR_OPERAND_H
 
-#include "backends/cuda/kernels/bf16.h"
+#include "backends/cuda/kernels/table.h"
 
 /* A block of 32 elements has this many words. */
 enum { GM_TE_WORDS = 16 };

@@ -1,5 +1,5 @@
 /* This header is the fused epilogue of the matmuls (prefix gm_te_) whose thread block has 2 x 2
-   warps: tensor.cu, tensor_int8.cu and tensor_thin.cu. Each warp holds a square of side WARP_TILE
+   warps: tensor_matmul.h, tensor_int8.cu and tensor_thin.cu. Each warp holds ROWS x COLS results
    as 16 x 8 accumulator fragments of mma.sync.
 
    A worker commits to a matmul's result by a BLAKE3 Merkle root, whose leaves are chunks of 16 x 16
@@ -19,16 +19,16 @@
 
 /* Ends a segment of K other than the last: adds the accumulators to the running total in y, and
    clears them. The warp's tile begins at (`row`, `col`), and the `first` segment overwrites y. */
-template <gm_u32 WARP_TILE>
-static __device__ __forceinline__ void gm_te_segment_end(
-    float acc[WARP_TILE / 16][WARP_TILE / 8][4], const gm_te_out &y, gm_u32 row, gm_u32 col,
-    bool first)
+template <gm_u32 ROWS, gm_u32 COLS>
+static __device__ __forceinline__ void gm_te_segment_end(float acc[ROWS / 16][COLS / 8][4],
+                                                         const gm_te_out &y, gm_u32 row, gm_u32 col,
+                                                         bool first)
 {
     GM_UNROLL
-    for (gm_u32 i = 0; i < WARP_TILE / 16; i++) {
-        gm_te_total_store<WARP_TILE / 8>(y, row + 16 * i, col, acc[i], first, false);
+    for (gm_u32 i = 0; i < ROWS / 16; i++) {
+        gm_te_total_store<COLS / 8>(y, row + 16 * i, col, acc[i], first, false);
         GM_UNROLL
-        for (gm_u32 j = 0; j < WARP_TILE / 2; j++)
+        for (gm_u32 j = 0; j < COLS / 2; j++)
             acc[i][j / 4][j % 4] = 0.0f;
     }
 }
@@ -111,24 +111,24 @@ static __device__ __forceinline__ void gm_te_chunks_hash(gm_u32 *smem, const flo
    addend, and stores. With `one_segment`, y holds no total yet. All threads must call this, and
    `smem` may be overwritten. gm_late keeps the compiler from computing the addresses early, when
    they would occupy registers during the main loop or the hashing. */
-template <gm_u32 WARP_TILE, gm_u32 SMEM_BYTES>
-static __device__ __forceinline__ void gm_te_epilogue(float acc[WARP_TILE / 16][WARP_TILE / 8][4],
+template <gm_u32 ROWS, gm_u32 COLS, gm_u32 SMEM_BYTES>
+static __device__ __forceinline__ void gm_te_epilogue(float acc[ROWS / 16][COLS / 8][4],
                                                       const gm_te_tile &tile, bool one_segment,
                                                       gm_u32 *smem)
 {
-    const gm_u32 row = gm_late(tile.left.first + threadIdx.x / 64 * WARP_TILE);
-    const gm_u32 col = gm_late(tile.right.first + threadIdx.x / 32 % 2 * WARP_TILE);
+    const gm_u32 row = gm_late(tile.left.first + threadIdx.x / 64 * ROWS);
+    const gm_u32 col = gm_late(tile.right.first + threadIdx.x / 32 % 2 * COLS);
     GM_UNROLL
-    for (gm_u32 i = 0; i < WARP_TILE / 16; i++)
-        gm_te_total_add<WARP_TILE / 8>(tile.out, row + 16 * i, col, acc[i], one_segment, true);
-    if constexpr (2 * WARP_TILE == 16 * GM_TE_CHUNKS) {
+    for (gm_u32 i = 0; i < ROWS / 16; i++)
+        gm_te_total_add<COLS / 8>(tile.out, row + 16 * i, col, acc[i], one_segment, true);
+    if constexpr (2 * ROWS == 16 * GM_TE_CHUNKS && COLS == ROWS) {
         static_assert(GM_TE_CHUNKS * GM_TE_CHUNKS * GM_TE_CHUNK_PITCH * 4 <= SMEM_BYTES);
         if (tile.out.hashes != nullptr)
             gm_te_chunks_hash(smem, acc, tile, row, col);
     }
     GM_UNROLL
-    for (gm_u32 i = 0; i < WARP_TILE / 16; i++)
-        gm_te_store<WARP_TILE / 8>(tile.out, gm_late(row) + 16 * i, gm_late(col), acc[i], true);
+    for (gm_u32 i = 0; i < ROWS / 16; i++)
+        gm_te_store<COLS / 8>(tile.out, gm_late(row) + 16 * i, gm_late(col), acc[i], true);
 }
 
 #endif

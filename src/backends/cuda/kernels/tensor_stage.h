@@ -48,26 +48,26 @@ static __device__ __forceinline__ void gm_te_fragments_load(gm_u32 x[4], const g
         gm_matrices(x, stage + gm_te_stage_offset(row + threadIdx.x % 8, term / 8));
 }
 
-/* Computes acc += a . b^T over one stage, for WARP_TILE rows of a from `row` on and as many rows of
-   b from `col` on. The 16 x 8 fragment acc[i][j] lies at (16 * i, 8 * j) of the warp's tile. */
-template <gm_u32 WARP_TILE, bool TRANS_A, bool TRANS_B>
-static __device__ __forceinline__ void gm_te_stage_multiply(
-    float acc[WARP_TILE / 16][WARP_TILE / 8][4], const gm_u32 *a, gm_u32 row, const gm_u32 *b,
-    gm_u32 col)
+/* Computes acc += a . b^T over one stage, for ROWS rows of a from `row` on and COLS rows of b from
+   `col` on. The 16 x 8 fragment acc[i][j] lies at (16 * i, 8 * j) of the warp's tile. */
+template <gm_u32 ROWS, gm_u32 COLS, bool TRANS_A, bool TRANS_B>
+static __device__ __forceinline__ void gm_te_stage_multiply(float acc[ROWS / 16][COLS / 8][4],
+                                                            const gm_u32 *a, gm_u32 row,
+                                                            const gm_u32 *b, gm_u32 col)
 {
     const gm_u32 odd = threadIdx.x / 8 % 2 * 8, upper = threadIdx.x / 16 % 2 * 8;
     GM_UNROLL
     for (gm_u32 term = 0; term < 32; term += 16) {
-        gm_u32 left[WARP_TILE / 16][4];
+        gm_u32 left[ROWS / 16][4];
         GM_UNROLL
-        for (gm_u32 i = 0; i < WARP_TILE / 16; i++)
-            gm_te_fragments_load<WARP_TILE, TRANS_A>(left[i], a, row + 16 * i + odd, term + upper);
+        for (gm_u32 i = 0; i < ROWS / 16; i++)
+            gm_te_fragments_load<ROWS, TRANS_A>(left[i], a, row + 16 * i + odd, term + upper);
         GM_UNROLL
-        for (gm_u32 j = 0; j < WARP_TILE / 16; j++) {
+        for (gm_u32 j = 0; j < COLS / 16; j++) {
             gm_u32 right[4];
-            gm_te_fragments_load<WARP_TILE, TRANS_B>(right, b, col + 16 * j + upper, term + odd);
+            gm_te_fragments_load<COLS, TRANS_B>(right, b, col + 16 * j + upper, term + odd);
             GM_UNROLL
-            for (gm_u32 i = 0; i < WARP_TILE / 16; i++) {
+            for (gm_u32 i = 0; i < ROWS / 16; i++) {
                 gm_mma(acc[i][2 * j], left[i], right[0], right[1]);
                 gm_mma(acc[i][2 * j + 1], left[i], right[2], right[3]);
             }

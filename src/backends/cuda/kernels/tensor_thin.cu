@@ -14,7 +14,7 @@
 
 /* The pitch is odd to avoid bank conflicts, and large enough for the epilogue to hash in the same
    shared memory. */
-enum { GM_TT_SIDE = 128, GM_TT_TERMS = 32, GM_TT_PITCH = GM_TT_SIDE + 5 };
+enum { GM_TT_SIDE = gm_row_tensor_thin.rows, GM_TT_TERMS = 32, GM_TT_PITCH = GM_TT_SIDE + 5 };
 
 /* Loads up to 32 terms of the tile's 128 rows or columns ("lines") as stage[term][line]. Loads are
    coalesced in either layout. Lines past the edge become +0, and terms past K stay unwritten. */
@@ -48,28 +48,25 @@ static __device__ __forceinline__ void gm_tt_outer_product_add(float acc[4][8][4
     }
 }
 
-/* Computes y = a . b^T, with one thread block for each tile. The parameters are those of
-   tensor_product_tile.h, except that a and b hold unpadded f32 and `words` is K. Operand a is
-   (m, K), and b is (n, K), or (K, n) with GM_TE_TURNED_RIGHT. There is no batch and no split-K. */
-GM_GROUP_KERNEL(128)
-void gm_k_tensor_thin(GM_TE_PRODUCT)
+/* Computes y = a . b^T, with one thread block for each tile. The operands hold unpadded f32, and
+   only b may be turned. There is no batch and no split-K. */
+GM_TENSOR_KERNEL(tensor_thin, const gm_matmul_args x)
 {
     __shared__ __align__(16) float stages[2][GM_TT_TERMS][GM_TT_PITCH];
-    const struct gm_tile_place place = gm_tile_place(blockIdx.x, m, n, GM_TT_SIDE, GM_TT_SIDE);
-    const gm_te_tile tile = {{a, words, place.row, m, words},
-                             {b, words, place.col, n, words},
-                             {y, bias, addend, copy, hashes, m, n, (flags & GM_TE_BIAS) != 0},
+    const struct gm_tile_place place = gm_tile_place(blockIdx.x, x.m, x.n, GM_TT_SIDE, GM_TT_SIDE);
+    const gm_te_tile tile = {{x.a, x.k, place.row, x.m, x.k},
+                             {x.b, x.k, place.col, x.n, x.k},
+                             gm_te_out_of(x, 0),
                              0,
-                             words};
+                             x.k};
     float acc[4][8][4] = {};
-    (void)segments, (void)first, (void)gm_row_first;
-    for (gm_u32 k_first = 0; k_first < words; k_first += GM_TT_TERMS) {
+    for (gm_u32 k_first = 0; k_first < x.k; k_first += GM_TT_TERMS) {
         __syncthreads();
         gm_tt_tile_load(stages[0], tile.left, k_first, false);
-        gm_tt_tile_load(stages[1], tile.right, k_first, flags & GM_TE_TURNED_RIGHT);
+        gm_tt_tile_load(stages[1], tile.right, k_first, x.flags & GM_MATMUL_TURNED_RIGHT);
         __syncthreads();
-        _Pragma("unroll 1") for (gm_u32 k = 0; k < GM_TT_TERMS && k_first + k < words; k++)
+        _Pragma("unroll 1") for (gm_u32 k = 0; k < GM_TT_TERMS && k_first + k < x.k; k++)
             gm_tt_outer_product_add(acc, stages[0][k], stages[1][k]);
     }
-    gm_te_epilogue<64, sizeof stages>(acc, tile, true, reinterpret_cast<gm_u32 *>(stages));
+    gm_te_epilogue<64, 64, sizeof stages>(acc, tile, true, reinterpret_cast<gm_u32 *>(stages));
 }

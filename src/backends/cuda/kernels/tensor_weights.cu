@@ -52,9 +52,8 @@ static __device__ __forceinline__ void gm_td_decode(float v[8], const gm_td_weig
 
 /* Decodes the weights without transposing them. A thread stores one vector of 16 bytes, so a thread
    block writes 2,048 consecutive elements of the padded operand. */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_weights(const unsigned short *x, gm_half8 *operand, gm_u32 rows, gm_u32 cols,
-                         gm_u32 format GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_weights, const unsigned short *x, gm_half8 *operand, gm_u32 rows,
+                 gm_u32 cols, gm_u32 format)
 {
     const float *table = gm_td_nf4_table_load();
     const gm_u64 vector = (gm_u64)blockIdx.x * 256 + threadIdx.x;
@@ -62,7 +61,6 @@ void gm_k_tensor_weights(const unsigned short *x, gm_half8 *operand, gm_u32 rows
     /* A 64-bit division is slow, so indices that fit in 32 bits avoid it. */
     const gm_u64 row = vector >> 32 == 0 ? (gm_u32)vector / row_vectors : vector / row_vectors;
     float v[8];
-    (void)gm_row_first;
     if (row >= rows)
         return;
     const gm_u32 col = (gm_u32)(vector - row * row_vectors) * 8;
@@ -72,9 +70,8 @@ void gm_k_tensor_weights(const unsigned short *x, gm_half8 *operand, gm_u32 rows
 
 /* Decodes and transposes the weights, for GPUs with the wgmma kernel, which takes only K-major
    operands. A thread block moves 64 rows by 32 columns of the weights through shared memory. */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_weights_turned(const unsigned short *x, gm_u32 *operand, gm_u32 rows, gm_u32 cols,
-                                gm_u32 format GM_GROUP_PARAMS)
+GM_TENSOR_KERNEL(tensor_weights_turned, const unsigned short *x, gm_u32 *operand, gm_u32 rows,
+                 gm_u32 cols, gm_u32 format)
 {
     __shared__ gm_te_block staging;
     const float *table = gm_td_nf4_table_load();
@@ -82,7 +79,6 @@ void gm_k_tensor_weights_turned(const unsigned short *x, gm_u32 *operand, gm_u32
     const gm_u32 row_first = blockIdx.x / col_tiles * 64, col_first = blockIdx.x % col_tiles * 32;
     const gm_u32 row = threadIdx.x / 4, col = threadIdx.x % 4 * 8;
     float v[8];
-    (void)gm_row_first;
     gm_td_decode(v, {x, rows, cols, format}, table, row_first + row, col_first + col);
     GM_UNROLL
     for (gm_u32 j = 0; j < 8; j++)

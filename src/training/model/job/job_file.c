@@ -118,6 +118,12 @@ static enum gm_status allow_parse(struct gm_job *job, const json_t *value, struc
     return GM_OK;
 }
 
+bool gm_job_keeps_types(const struct gm_job *job)
+{
+    return gm_profile_is_exact(job->profile) ||
+           (job->profile == GM_PROFILE_FAST && job->traits->keeps_types_under_fast);
+}
+
 bool gm_job_has_twins(const struct gm_job *job)
 {
     return gm_profile_is_exact(job->profile) &&

@@ -150,6 +150,8 @@ char *gm_job_start_path(const struct gm_job *job) GM_MUST_USE;
    changes nothing, so its reference is the base alone, unless it takes a layer from int8 to f32. */
 bool gm_job_has_reference_copy(const struct gm_job *job);
 
+/* Whether the frozen base stays in its published or quantized type, instead of f32. */
+bool gm_job_keeps_types(const struct gm_job *job);
 /* Whether a broker has every step of the job computed under two keys. That needs an exact profile,
    and is the default. */
 bool gm_job_has_twins(const struct gm_job *job);

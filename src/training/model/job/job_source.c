@@ -123,9 +123,12 @@ static bool source_lacks_version(const struct gm_job_source *source)
 
 bool gm_job_source_step_back(struct gm_job_source *source)
 {
-    if (!source->rules.allows_all)
+    enum { EARLIER_DEFAULT = 3 };
+    if (source->rules.version == 0 && source_lacks_version(source))
+        source->rules.version = EARLIER_DEFAULT;
+    else if (!source->rules.allows_all)
         source->rules.allows_all = true;
-    else if (source->rules.version == 0 && source_lacks_version(source))
+    else if (source->rules.version == EARLIER_DEFAULT && source_lacks_version(source))
         source->rules = gm_job_recorded_rules(NULL, "");
     else
         return false;

@@ -44,8 +44,9 @@ struct gm_job_source {
 /* Reads the file and applies the settings in order. Returns GM_USAGE for a malformed setting. */
 enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_json **out,
                                   struct gm_error *err) GM_MUST_USE;
-/* Gives the source the next older rules that a run without a record may have had: first no checks,
-   and then version 1 if the job names no version. Returns false if there are none. */
+/* Gives the source the next older rules that a run without a record may have had: version 3 if
+   the job names no version, then no checks, and then version 1 if it names none. Returns false if
+   there are none. */
 bool gm_job_source_step_back(struct gm_job_source *source);
 /* Writes the source's rules into a loaded job, so that all records of the job state them: its
    version, and "allow" unless the run began before that field. */

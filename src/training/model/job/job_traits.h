@@ -49,6 +49,9 @@ struct gm_job_traits {
     bool passes_prompt_rules_on;
     /* By default, `generate` keeps the resulting adapter beside its base instead of merging it. */
     bool keeps_adapter_unmerged;
+
+    /* Under fast/1, a frozen base stays in its published or quantized type, instead of f32. */
+    bool keeps_types_under_fast;
 };
 
 /* This is the highest version that a job file may name, and the version of one that names none. */

@@ -200,9 +200,7 @@ void gm_composed_profile_set(const struct gm_composed *composed, struct gm_progr
     gm_program_profile_set(program, profile);
 }
 
-/* Imports the frozen and the initial weights. Under an exact profile, frozen weights keep their
-   published types; the libraries that other profiles call need f32. The caller closes both
-   files. */
+/* Imports the frozen and the initial weights. The caller closes both files. */
 static enum gm_status weights_import(struct gm_composed *out, enum gm_compose_aim aim,
                                      struct gm_weights **frozen, struct gm_weights **given,
                                      struct gm_error *err)
@@ -210,7 +208,7 @@ static enum gm_status weights_import(struct gm_composed *out, enum gm_compose_ai
     const struct gm_job *job = out->job;
     struct gm_recipe *recipe = &out->recipe;
     struct gm_model *base = out->model->base;
-    const bool outline = aim == GM_COMPOSE_OUTLINE, f32 = !gm_profile_is_exact(recipe->profile);
+    const bool outline = aim == GM_COMPOSE_OUTLINE, f32 = !gm_job_keeps_types(job);
     const bool from_file =
         base != NULL ? job->adapter.from != NULL : job->base != NULL || job->model.weights != NULL;
     if (base != NULL)

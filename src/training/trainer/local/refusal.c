@@ -83,7 +83,7 @@ static uint32_t remedy_strength_count(const struct adviser *a, enum remedy remed
     case SEQ:
         return a->cuts && job->train.seq >= STEPS ? STEPS - 1 : 0;
     case QUANTIZE: /* Rounding can undo the training of a fine-tuned base. */
-        return base != NULL && !base->bnb && gm_profile_is_exact(job->profile) &&
+        return base != NULL && !base->bnb && gm_job_keeps_types(job) &&
                !gm_model_card_says(job->base, GM_CARD_TUNED);
     default:
         return a->host_step_bytes > 0 ? STEPS : 0;

@@ -156,6 +156,8 @@ static union gm_cpu_arg argument(const struct work *work, const struct gm_launch
         return (union gm_cpu_arg){.f32 = arg->f32};
     case GM_ARG_U64:
     case GM_ARG_ROOTS: /* of no operation */
+    case GM_ARG_VALUE:
+    case GM_ARG_FAULTS:
         break;
     }
     return (union gm_cpu_arg){.u64 = arg->number};

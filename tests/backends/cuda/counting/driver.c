@@ -91,8 +91,7 @@ unsigned cuDeviceGetAttribute(int *value, unsigned attribute)
 
 unsigned cuModuleGetFunction(void **function, void *module, const char *name)
 {
-    if (strstr(name, "warpgroups") != NULL)
-        return GM_CUDA_ERROR_NOT_FOUND;
+    (void)name;
     *function = module;
     return GM_CUDA_SUCCESS;
 }
@@ -167,6 +166,12 @@ unsigned cuEventDestroy_v2(double *event)
 unsigned cuEventRecord(double *event, const double *stream)
 {
     *event = *stream;
+    return GM_CUDA_SUCCESS;
+}
+
+unsigned cuEventElapsedTime(float *ms, const double *start, const double *end)
+{
+    *ms = (float)(1e3 * (*end - *start));
     return GM_CUDA_SUCCESS;
 }
 

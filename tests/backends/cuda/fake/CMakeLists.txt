@@ -8,15 +8,8 @@ set(warnings ${GM_WARNINGS} -fvisibility=hidden -U_FORTIFY_SOURCE)
 file(GLOB texts CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}
   ${PROJECT_SOURCE_DIR}/kernels/*.cl ${PROJECT_SOURCE_DIR}/kernels/groups/*.cl)
 set(GM_FAKE_INCLUDES "")
-foreach(text ${texts})
-  string(APPEND GM_FAKE_INCLUDES "#include \"${text}\"\n")
-endforeach()
-foreach(text backends/cuda/kernels/bf16.cl backends/cuda/kernels/attention.cu backends/cuda/kernels/halves.cu
-    backends/cuda/kernels/batch.cu
-    backends/cuda/kernels/tensor.cu backends/cuda/kernels/tensor_conv.cu backends/cuda/kernels/tensor_attention.cu
-    backends/cuda/kernels/tensor_attention_grad.cu backends/cuda/kernels/tensor_map.cu backends/cuda/kernels/tensor_norm.cu
-    backends/cuda/kernels/tensor_weights.cu backends/cuda/kernels/tensor_int8.cu backends/cuda/kernels/tensor_thin.cu
-    backends/cuda/kernels/tensor_experts.cu backends/cuda/kernels/tensor_warpgroups.cu backends/cuda/kernels/tensor_cached.cu)
+file(GLOB own CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/src/backends/cuda/kernels/*.cu)
+foreach(text ${texts} ${own})
   string(APPEND GM_FAKE_INCLUDES "#include \"${text}\"\n")
 endforeach()
 configure_file(kernels.cpp.in ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp @ONLY)
@@ -37,9 +30,9 @@ function(fake_library target file)
 endfunction()
 
 set(driver block.c driver.c driver_memory.c driver_work.c memory.c queue.c tensor_cores.c)
-# Read as C++, the kernels keep a word of CUDA's that C++ compilers warn of, and helpers that no
-# kernel uses.
-set(options -O2 -Wno-unknown-pragmas -Wno-unused-function -fno-math-errno -fno-strict-aliasing)
+# Read as C++, the kernels keep a word of CUDA's that C++ compilers warn of, helpers that no
+# kernel uses, and rows of the table that leave fields out.
+set(options -O2 -Wno-missing-field-initializers -Wno-unknown-pragmas -Wno-unused-function -fno-math-errno -fno-strict-aliasing)
 # Otherwise every fma is a call into libm. The stand-in runs only where it was built.
 if("avx2" IN_LIST GM_CPU_LEVELS AND EXISTS /proc/cpuinfo)
   file(STRINGS /proc/cpuinfo has_fma REGEX "^flags.* fma .* avx2 " LIMIT_COUNT 1)

@@ -21,6 +21,7 @@ static _Thread_local struct CUctx_st *current;
 
 struct CUmod_st {
     int device;
+    bool is_first; /* of the fatbins that lie one after the other */
 };
 
 static const char *const KIND_NAMES[FAKE_OBJECT_KINDS] = {"module", "event", "graph",
@@ -318,7 +319,7 @@ unsigned cuDeviceGetAttribute(int *value, unsigned attribute, int device)
     check_device(device);
     switch (attribute) {
     case GM_CU_DEVICE_ATTRIBUTE_MULTIPROCESSOR_COUNT:
-        *value = UNITS;
+        *value = (int)number_of("GM_FAKE_CUDA_UNITS", UNITS);
         return 0;
     case GM_CU_DEVICE_ATTRIBUTE_INTEGRATED:
         *value = fake.integrated;
@@ -399,22 +400,18 @@ unsigned cuCtxSetCurrent(struct CUctx_st *context)
 
 /* ---- modules ---- */
 
-/* A fatbin as nvcc makes it, or the text by which a test without nvcc stands in for one. */
-static bool image_good(const void *image)
-{
-    static const unsigned char fatbin[] = {0x50, 0xed, 0x55, 0xba};
-    return memcmp(image, fatbin, sizeof fatbin) == 0 || memcmp(image, "fake kernels", 12) == 0;
-}
-
 unsigned cuModuleLoadData(struct CUmod_st **module, const void *image)
 {
+    static _Thread_local const char *end_before;
+    const uint64_t *header = image;
     BEGIN
-    if (!image_good(image)) {
+    if ((uintptr_t)image % 8 != 0 || (uint32_t)header[0] != 0xba55ed50) {
         code = GM_CUDA_ERROR_INVALID_IMAGE;
         goto end;
     }
     *module = malloc(sizeof **module);
-    (*module)->device = device;
+    **module = (struct CUmod_st){device, image != end_before};
+    end_before = (const char *)image + (header[0] >> 48) + header[1];
     fake_object_add(FAKE_MODULE, device, *module);
     END
 }
@@ -428,7 +425,8 @@ unsigned cuModuleUnload(struct CUmod_st *module)
     return 0;
 }
 
-/* Functions live as long as the process: what a module leaves behind is not looked at again. */
+/* Functions live as long as the process: what a module leaves behind is not looked at again. The
+   first module has the portable kernels alone. GM_FAKE_CUDA_WITHOUT names one that none has. */
 unsigned cuModuleGetFunction(struct CUfunc_st **function, struct CUmod_st *module, const char *name)
 {
     static struct CUfunc_st functions[FAKE_DEVICES_MAX][512];
@@ -436,7 +434,9 @@ unsigned cuModuleGetFunction(struct CUfunc_st **function, struct CUmod_st *modul
     BEGIN
     const struct fake_kernel *kernel = fake_kernel_find(name);
     fake_object_check(FAKE_MODULE, module);
-    if (kernel == NULL || (strstr(name, "_warpgroups") != NULL && fake.capability != 90)) {
+    const char *without = getenv("GM_FAKE_CUDA_WITHOUT");
+    if (kernel == NULL || module->is_first == (strstr(name, "_tensor_") != NULL) ||
+        (without != NULL && strcmp(name, without) == 0)) {
         code = GM_CUDA_ERROR_NOT_FOUND;
         goto end;
     }

@@ -6,6 +6,7 @@
 
 struct CUevent_st {
     int device;
+    bool timed;
     struct fake_marker *marker; /* of the last record */
 };
 
@@ -53,9 +54,8 @@ unsigned cuStreamSynchronize(struct CUstream_st *stream)
 unsigned cuEventCreate(struct CUevent_st **event, unsigned flags)
 {
     BEGIN
-    if ((flags & GM_CU_EVENT_DISABLE_TIMING) == 0)
-        fake_fail("an event that takes the time");
     *event = calloc(1, sizeof **event);
+    (*event)->timed = (flags & GM_CU_EVENT_DISABLE_TIMING) == 0;
     (*event)->device = device;
     fake_object_add(FAKE_EVENT, device, *event);
     END
@@ -77,6 +77,8 @@ unsigned cuEventRecord(struct CUevent_st *event, struct CUstream_st *stream)
     BEGIN
     fake_object_check(FAKE_EVENT, event);
     fake_stream_check(stream, device);
+    if (event->timed)
+        not_capturing(stream, "an event that takes the time");
     if (event->marker != NULL)
         fake_marker_release(event->marker);
     event->marker = calloc(1, sizeof *event->marker);
@@ -99,6 +101,15 @@ unsigned cuEventSynchronize(struct CUevent_st *event)
     if (event->marker == NULL)
         fake_fail("waiting for an event that was never recorded");
     fake_run_marker(event->marker);
+    END
+}
+
+unsigned cuEventElapsedTime(float *ms, struct CUevent_st *start, struct CUevent_st *end)
+{
+    BEGIN
+    if (!start->timed || !end->timed || !start->marker->done || !end->marker->done)
+        fake_fail("the time between events that have none");
+    *ms = (float)(end->marker->ms - start->marker->ms);
     END
 }
 

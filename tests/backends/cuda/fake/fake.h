@@ -126,6 +126,7 @@ unsigned fake_host_count(int device);
 enum fake_kind { FAKE_KERNEL, FAKE_COPY, FAKE_CALL, FAKE_RECORD, FAKE_WAIT };
 
 struct fake_marker {
+    double ms; /* when it was reached */
     bool done;
     unsigned references;
     struct CUstream_st *stream;

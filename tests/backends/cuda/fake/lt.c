@@ -1,7 +1,6 @@
 /* The calls of cuBLASLt: products as the real library defines them, by columns, in loops. Operands
    in bf16, sums in f32, upwards over k; the real one sums in another order. What would make the
-   real one slow is refused: pointers, rows and lengths of sums that are no multiples of 16 bytes.
- */
+   real one slow is refused: pointers and rows that begin at no multiple of 16 bytes. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -43,7 +42,6 @@ struct gm_lt_layout_of {
 
 struct gm_lt_preference_of {
     uint64_t workspace_bytes;
-    uint32_t schemes; /* of adding up the parts of a sum */
 };
 
 static int handle_count;
@@ -166,8 +164,6 @@ unsigned cublasLtMatmulPreferenceDestroy(gm_lt_preference preference)
 unsigned cublasLtMatmulPreferenceSetAttribute(gm_lt_preference preference, unsigned attribute,
                                               const void *value, size_t size_bytes)
 {
-    if (attribute == GM_CUBLASLT_MATMUL_PREF_REDUCTION_SCHEME_MASK)
-        return set(&preference->schemes, sizeof preference->schemes, value, size_bytes);
     if (attribute != GM_CUBLASLT_MATMUL_PREF_MAX_WORKSPACE_BYTES)
         return INVALID_VALUE;
     return set(&preference->workspace_bytes, sizeof preference->workspace_bytes, value, size_bytes);
@@ -188,8 +184,8 @@ static int sizes_of(const struct gm_lt_product_of *product, const struct gm_lt_l
     out->n = product->trans_b ? b->rows : b->cols;
     return out->k == k && d->rows == out->m && d->cols == out->n && a->batch == d->batch &&
            b->batch == d->batch && a->type == GM_CUDA_R_16BF && b->type == GM_CUDA_R_16BF &&
-           (d->type == GM_CUDA_R_32F || d->type == GM_CUDA_R_16BF) &&
-           product->compute == GM_CUBLAS_COMPUTE_32F && product->scale == GM_CUDA_R_32F;
+           d->type == GM_CUDA_R_32F && product->compute == GM_CUBLAS_COMPUTE_32F &&
+           product->scale == GM_CUDA_R_32F;
 }
 
 static int has_bias(const struct gm_lt_product_of *product)
@@ -199,13 +195,6 @@ static int has_bias(const struct gm_lt_product_of *product)
     if (product->epilogue != GM_CUBLASLT_EPILOGUE_DEFAULT)
         fail("an epilogue that nobody knows");
     return 0;
-}
-
-/* Of an operand; the sums of several products may be of any length. */
-static int is_fast(const struct gm_lt_layout_of *x, int sums_by_rows)
-{
-    return 2 * x->ld % ALIGN_BYTES == 0 &&
-           (x->batch != 1 || !sums_by_rows || 2 * x->rows % ALIGN_BYTES == 0);
 }
 
 unsigned cublasLtMatmulAlgoGetHeuristic(struct cublasLtContext *handle, gm_lt_product product,
@@ -219,16 +208,11 @@ unsigned cublasLtMatmulAlgoGetHeuristic(struct cublasLtContext *handle, gm_lt_pr
     *found = 0;
     if (!sizes_of(product, a, b, d, &sizes))
         return INVALID_VALUE;
-    if (!is_fast(a, product->trans_a) || !is_fast(b, !product->trans_b) ||
-        (d->type == GM_CUDA_R_16BF && !is_fast(d, 1)))
+    if (2 * a->ld % ALIGN_BYTES != 0 || 2 * b->ld % ALIGN_BYTES != 0)
         fail("an operand that asks for a slow way");
-    if (d->type == GM_CUDA_R_16BF &&
-        preference->schemes != GM_CUBLASLT_REDUCTION_SCHEME_COMPUTE_TYPE)
-        fail("sums whose parts may be rounded to bf16");
     if (has_bias(product) && product->bias == NULL)
         fail("a bias whose alignment is not known");
-    if (getenv("GM_FAKE_CUBLASLT_NO_WAY") != NULL ||
-        (has_bias(product) && getenv("GM_FAKE_CUBLASLT_NO_BIAS") != NULL))
+    if (getenv("GM_FAKE_CUBLASLT_NO_WAY") != NULL)
         return NOT_SUPPORTED;
     for (; *found < wanted && *found < WAYS; ++*found) {
         choices[*found] = (gm_lt_choice){.workspace_bytes = 1 << 20};
@@ -241,7 +225,7 @@ struct work {
     struct sizes sizes;
     struct gm_lt_product_of product;
     struct gm_lt_layout_of a, b, d;
-    unsigned long long at_a, at_b, at_d;
+    unsigned long long at_a, at_b, at_c, at_d; /* c is added, unless it is 0 */
 };
 
 static float wide(uint16_t half)
@@ -258,30 +242,9 @@ static uint64_t index_of(const struct gm_lt_layout_of *layout, int transposed, u
     return transposed ? row * (uint64_t)layout->ld + col : col * (uint64_t)layout->ld + row;
 }
 
-/* To nearest, ties to even; of finite numbers. */
-static uint16_t narrow(float x)
-{
-    uint32_t bits;
-    memcpy(&bits, &x, sizeof bits);
-    return (uint16_t)((bits + 0x7fff + (bits >> 16 & 1)) >> 16);
-}
-
-static float element_at(const void *x, unsigned type, uint64_t index)
-{
-    return type == GM_CUDA_R_32F ? ((const float *)x)[index] : wide(((const uint16_t *)x)[index]);
-}
-
-static void element_put(void *x, unsigned type, uint64_t index, float value)
-{
-    if (type == GM_CUDA_R_32F)
-        ((float *)x)[index] = value;
-    else
-        ((uint16_t *)x)[index] = narrow(value);
-}
-
-/* The t-th product. `bias`: of d's type, one per row of it, or NULL */
+/* The t-th product. `bias`: one per row of d, or NULL */
 static void multiply(const struct work *w, int32_t t, const uint16_t *a, const uint16_t *b,
-                     const void *bias, void *d)
+                     const float *bias, const float *c, float *d)
 {
     a += t * w->a.stride;
     b += t * w->b.stride;
@@ -291,9 +254,8 @@ static void multiply(const struct work *w, int32_t t, const uint16_t *a, const u
             for (uint64_t k = 0; k < w->sizes.k; k++)
                 sum += wide(a[index_of(&w->a, w->product.trans_a, i, k)]) *
                        wide(b[index_of(&w->b, w->product.trans_b, k, j)]);
-            if (bias != NULL)
-                sum += element_at(bias, w->d.type, i);
-            element_put(d, w->d.type, (uint64_t)(t * w->d.stride) + index_of(&w->d, 0, i, j), sum);
+            const uint64_t at = (uint64_t)(t * w->d.stride) + index_of(&w->d, 0, i, j);
+            d[at] = sum + (c != NULL ? c[at] : 0) + (bias != NULL ? bias[i] : 0);
         }
     }
 }
@@ -309,15 +271,16 @@ static void work_run(int device, void *data)
     const struct work *w = data;
     const uint16_t *a = gm_fake_cuda_at(device, w->at_a, 2 * span(&w->a));
     const uint16_t *b = gm_fake_cuda_at(device, w->at_b, 2 * span(&w->b));
-    const uint64_t size_bytes = w->d.type == GM_CUDA_R_32F ? 4 : 2;
-    void *d = gm_fake_cuda_at(device, w->at_d, size_bytes * span(&w->d));
-    const void *bias = NULL;
+    const float *c = w->at_c != 0 ? gm_fake_cuda_at(device, w->at_c, 4 * span(&w->d)) : NULL;
+    float *d = gm_fake_cuda_at(device, w->at_d, 4 * span(&w->d));
+    const float *bias = NULL;
     if (has_bias(&w->product))
-        bias = gm_fake_cuda_at(device, (uintptr_t)w->product.bias, size_bytes * w->sizes.m);
-    if (a == NULL || b == NULL || d == NULL || (has_bias(&w->product) && bias == NULL))
+        bias = gm_fake_cuda_at(device, (uintptr_t)w->product.bias, 4 * w->sizes.m);
+    if (a == NULL || b == NULL || d == NULL || (w->at_c != 0 && c == NULL) ||
+        (has_bias(&w->product) && bias == NULL))
         fail("an operand is not in the device's memory");
     for (int32_t t = 0; t < w->d.batch; t++)
-        multiply(w, t, a, b, bias, d);
+        multiply(w, t, a, b, bias, c, d);
     gm_fake_cuda_product();
 }
 
@@ -333,14 +296,20 @@ unsigned cublasLtMatmul(struct cublasLtContext *handle, gm_lt_product product, c
                         .d = *of_d,
                         .at_a = (uintptr_t)a,
                         .at_b = (uintptr_t)b,
+                        .at_c = *(const float *)beta == 1.0f ? (uintptr_t)c : 0,
                         .at_d = (uintptr_t)d};
-    if (handle == NULL || c != d || of_c != of_d || algorithm->data[0] - MAGIC >= WAYS ||
-        workspace == NULL || workspace_bytes < 1 << 20 || *(const float *)alpha != 1.0f ||
-        *(const float *)beta != 0.0f || !sizes_of(product, of_a, of_b, of_d, &work.sizes))
+    if (handle == NULL || of_c != of_d || algorithm->data[0] - MAGIC >= WAYS || workspace == NULL ||
+        workspace_bytes < 1 << 20 || *(const float *)alpha != 1.0f ||
+        (work.at_c == 0 && *(const float *)beta != 0.0f) ||
+        !sizes_of(product, of_a, of_b, of_d, &work.sizes))
         fail("a product that does not fit its descriptions");
-    const unsigned long long pointers[] = {work.at_a, work.at_b, work.at_d, (uintptr_t)workspace,
+    const unsigned long long pointers[] = {work.at_a,
+                                           work.at_b,
+                                           (uintptr_t)c,
+                                           work.at_d,
+                                           (uintptr_t)workspace,
                                            (uintptr_t)product->bias};
-    const unsigned count = has_bias(product) ? 5 : 4;
+    const unsigned count = has_bias(product) ? 6 : 5;
     for (unsigned i = 0; i < count; i++) {
         if (pointers[i] % ALIGN_BYTES != 0)
             fail("a pointer is not aligned");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "fake.h"
@@ -81,8 +82,12 @@ static void kernel_run(int device, const struct fake_op *op)
 
 static void op_run(int device, struct fake_op *op)
 {
-    if (op->kind == FAKE_RECORD)
+    if (op->kind == FAKE_RECORD) {
+        struct timespec now;
+        clock_gettime(CLOCK_MONOTONIC, &now);
+        op->marker->ms = (double)now.tv_sec * 1e3 + (double)now.tv_nsec / 1e6;
         op->marker->done = true;
+    }
     if (fake.sticky[device] != 0)
         return;
     switch (op->kind) {

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "backends/common/kernel.h"
 #include "backends/common/selftest/selftest.h"
 #include "backends/common/tuning.h"
 #include "backends/registry.h"
@@ -36,11 +37,12 @@ static const struct pass {
     int profile;
     uint32_t part_set, skip;
     const char *only, *level;
-    bool products_only, one_unit, warpgroups;
+    bool products_only, one_unit;
+    bool rivals;     /* runs once for each kernel that has a rival, and prefers that */
     bool every_case; /* interprets all cases, regardless of the budgets */
 } PASSES[] = {
     {GM_PROFILE_INT8_2, OPERATIONS, .skip = 2},
-    {NATIVE, OPERATIONS, .only = "matmul", .one_unit = true, .warpgroups = true},
+    {NATIVE, OPERATIONS, .only = "matmul", .one_unit = true, .rivals = true},
     {GM_PROFILE_TENSOR24, OPERATIONS | DECODING, .skip = 99, .level = "plain"},
     {NATIVE, OPERATIONS, .skip = 2},
     {NATIVE, DECODING, .every_case = true},
@@ -53,7 +55,7 @@ static const struct pass {
     {GM_PROFILE_FAST, OPERATIONS, .skip = 2, .products_only = true},
     {GM_PROFILE_INT8, FUSIONS, .one_unit = true, .every_case = true},
     {NATIVE, FUSIONS, .one_unit = true, .every_case = true},
-    {NATIVE, FUSIONS, .one_unit = true, .warpgroups = true},
+    {NATIVE, FUSIONS, .one_unit = true, .rivals = true},
 };
 
 struct run {
@@ -116,7 +118,8 @@ static void case_result_record(void *ctx, uint32_t subject,
 
 /* ---- the passes ---- */
 
-static struct gm_device *device_open(const struct run *run, int index, const struct pass *pass)
+static struct gm_device *device_open(const struct run *run, int index, const struct pass *pass,
+                                     enum gm_kernel preferred)
 {
     const struct gm_tuning tuning = {.compute_units = pass->one_unit ? 1 : 0};
     const struct gm_device_options options = {.level = pass->level, .tuning = &tuning};
@@ -126,18 +129,19 @@ static struct gm_device *device_open(const struct run *run, int index, const str
     const struct gm_device_info *info = &run->list.devices[PTX_DEVICE_COUNT - 1 - index];
     if (gm_device_open_untested(info, &options, &device, &err) != GM_OK)
         fail("%s", err.text);
-    device->warpgroups = pass->warpgroups ? GM_WARPGROUPS_ALWAYS : GM_WARPGROUPS_NEVER;
+    device->tuning->preferred = preferred;
     return device;
 }
 
 static bool pass_applies(const struct pass *pass, const struct gm_device *device)
 {
     if (pass->profile == NATIVE)
-        return gm_profile_is_tensor(device->cores) && (!pass->warpgroups || device->has_warpgroups);
+        return gm_profile_is_tensor(device->cores);
     return pass->profile != GM_PROFILE_FAST || device->fast_apart;
 }
 
-static void pass_run(struct run *run, const struct pass *pass, const struct gm_device *device)
+static void pass_run(struct run *run, const struct pass *pass, const struct gm_device *device,
+                     enum gm_kernel preferred)
 {
     const struct gm_conformance_options options = {
         .profile = pass->profile == NATIVE ? device->cores : (enum gm_profile)pass->profile,
@@ -151,7 +155,7 @@ static void pass_run(struct run *run, const struct pass *pass, const struct gm_d
     struct gm_error err = {0};
     run->pass = pass;
     for (int i = 0; i < PTX_DEVICE_COUNT; i++)
-        run->subjects[i].device = device_open(run, i, pass);
+        run->subjects[i].device = device_open(run, i, pass, preferred);
     if (gm_conformance_run(run->cpu, run->subjects, PTX_DEVICE_COUNT, &options, &calls, &err) !=
         GM_OK)
         fail("%s", err.text);
@@ -213,10 +217,19 @@ int main(int argc, char **argv)
     if (gm_device_open("cpu", &cpu, &run.cpu, &err) != GM_OK ||
         gm_backend_probe("cuda", &run.list, &err) != GM_OK)
         fail("%s", err.text);
-    struct gm_device *device = device_open(&run, PTX_INTERPRETER, &PASSES[0]);
+    struct gm_device *device = device_open(&run, PTX_INTERPRETER, &PASSES[0], 0);
+    const struct gm_tuning tuning = gm_device_tuning(device);
     for (size_t i = 0; i < sizeof PASSES / sizeof *PASSES; i++) {
-        if (pass_applies(&PASSES[i], device))
-            pass_run(&run, &PASSES[i], device);
+        if (!pass_applies(&PASSES[i], device))
+            continue;
+        if (!PASSES[i].rivals)
+            pass_run(&run, &PASSES[i], device, 0);
+        for (enum gm_kernel kernel = 0; PASSES[i].rivals && kernel < GM_KERNEL_TENSOR_END;
+             kernel++) {
+            if (gm_kernel_row(kernel)->profiles == GM_FOR_BF16 &&
+                gm_kernel_has_rival(kernel, &tuning))
+                pass_run(&run, &PASSES[i], device, kernel);
+        }
     }
     if (run.only == NULL)
         start_up_check(device);

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Compiles all kernels to FOLDER/*.ptx with the build's options. The build uses one translation
-# unit, but this script uses many, so that unchanged ones come from the cache.
+# Compiles all kernels to FOLDER/*.ptx with the build's options. The portable ones take several units
+# here, so that unchanged ones come from the cache.
 #
 #   compile.sh NVCC ARCHITECTURE FOLDER
 set -eu
@@ -19,10 +19,11 @@ unit() { # NAME SOURCE...
 
 mkdir -p "$folder"
 # nvcc takes a second to start, so small files share a unit.
-unit plain kernels/*.cl src/backends/cuda/kernels/*.cl
+unit plain kernels/*.cl
 for family in $(printf '%s\n' kernels/groups/*.cl | sed 's,.*/,,; s/[_.].*//' | sort -u); do
     unit "groups_$family" kernels/groups/"$family"*.cl
 done
+nvcc_flags="$nvcc_flags -DGM_FUNCTIONS_ONLY"
 for source in src/backends/cuda/kernels/*.cu; do
     unit "$(basename "$source" .cu)" "$source"
 done

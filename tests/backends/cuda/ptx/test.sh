@@ -41,15 +41,15 @@ faults_plant() { # ARCHITECTURE
             # Swap the operands a and b of mma.
             plant "$1" tensor_int8 'values differ' '/mma[.]sync/s/\}, ([^,]*), ([^,]*), \{/}, \2, \1, {/'
             # An unknown instruction must be refused even where no thread can reach it.
-            plant "$1" attention 'unknown instruction sin.approx' 's/ret;/ret; sin.approx.f32 %r1, %r1;/'
+            plant "$1" tensor_attention 'unknown instruction sin.approx' 's/ret;/ret; sin.approx.f32 %r1, %r1;/'
             ;;
         89)
-            plant "$1" tensor 'values differ' 's/x4[.]trans/x4/'
-            plant "$1" tensor 'values differ' '/cp[.]async[.]wait/d'
+            plant "$1" tensor_matmul_64 'values differ' 's/x4[.]trans/x4/'
+            plant "$1" tensor_matmul_64 'values differ' '/cp[.]async[.]wait/d'
             ;;
         90a)
             # Use the matrix descriptor of b for a too.
-            plant "$1" tensor_warpgroups 'values differ' '/mma_async/s/%rd[0-9]+, (%rd[0-9]+)/\1, \1/'
+            plant "$1" tensor_matmul_warpgroups 'values differ' '/mma_async/s/%rd[0-9]+, (%rd[0-9]+)/\1, \1/'
             plant "$1" tensor_int8 'values differ' '/bar[.]sync/d'
             ;;
         120)

@@ -6,7 +6,7 @@
 
 #include <cstdlib>
 
-#include "backends/cuda/kernels/bf16.cl"
+#include "kernels/num/bits.h"
 
 extern "C" {
 #include "tensor_cores.h"
@@ -17,6 +17,13 @@ static inline float __shfl_xor_sync(unsigned mask, float x, unsigned distance)
     (void)mask;
     const float *all = static_cast<const float *>(fake_warp_exchange(&x, sizeof x));
     return all[threadIdx.x % 32 ^ distance];
+}
+
+/* To nearest, ties to even; NaN stays one. */
+static inline unsigned gm_bf16_bits(float x)
+{
+    const unsigned bits = gm_f32_bits(x);
+    return x != x ? 0x7fc0u : (bits + 0x7fffu + (bits >> 16 & 1u)) >> 16;
 }
 
 static inline unsigned gm_bf16_pair(float first, float second)
@@ -32,16 +39,6 @@ static inline unsigned gm_late(unsigned x)
 static inline unsigned *gm_local_given()
 {
     return static_cast<unsigned *>(fake_given.at);
-}
-
-static inline float gm_exp2(float x)
-{
-    return x < -126.0f ? 0.0f : std::exp2(x);
-}
-
-static inline float gm_reciprocal(float x)
-{
-    return 1.0f / x;
 }
 
 /* It is not inlined, so that the kernels compile faster. */
@@ -122,11 +119,6 @@ static inline void gm_copy_16(void *target, const void *source, bool there)
     fake_copy_begin({target, source, 16, there, 0});
 }
 
-static inline void gm_copy_8(void *target, const void *source, bool there)
-{
-    fake_copy_begin({target, source, 8, there, 0});
-}
-
 /* Of sets before this one. */
 static inline void fake_copies_end(unsigned set)
 {
@@ -172,18 +164,6 @@ static inline bool gm_any(bool x)
 static inline unsigned gm_lane_value(unsigned x, unsigned lane)
 {
     return static_cast<const unsigned *>(fake_warp_exchange(&x, sizeof x))[lane];
-}
-
-static inline float gm_quad_max(float x)
-{
-    x = std::fmax(x, __shfl_xor_sync(0xffffffffu, x, 1));
-    return std::fmax(x, __shfl_xor_sync(0xffffffffu, x, 2));
-}
-
-static inline float gm_quad_sum(float x)
-{
-    x += __shfl_xor_sync(0xffffffffu, x, 1);
-    return x + __shfl_xor_sync(0xffffffffu, x, 2);
 }
 
 #endif

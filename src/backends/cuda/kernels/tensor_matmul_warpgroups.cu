@@ -1,7 +1,7 @@
 /* This file holds the bf16 matmul y = a . b^T for Hopper, whose tensor cores reach full speed only
-   through wgmma. It must give the bits of tensor.cu. The kernel exists only in code for sm_90a, and
-   the host takes its absence to mean that there is no wgmma. The prefix gm_tw_ stands for tensor
-   warpgroups.
+   through wgmma. It must give the bits of tensor_matmul.h. The kernel exists only in code for
+   sm_90a, and the host takes its absence to mean that there is no wgmma. The prefix gm_tw_ stands
+   for tensor warpgroups.
 
    Two warpgroups of 128 threads compute a tile of 128 x 192, each 64 rows of it, with
    wgmma.m64n192k16. A cp.async pipeline has five stages of 64 terms (values of k): one is being
@@ -13,14 +13,21 @@
    a thread holds 96 totals beside its 96 accumulators. That rules out the usual tile width of 256,
    but y is written only once. Split-K may cut only between segments.
 
-   Positions along K are counted in 32-bit words, which hold two terms each. The arguments and the
-   grid are described at GM_TE_PRODUCT in tensor_product_tile.h. */
+   Positions along K are counted in 32-bit words, which hold two terms each. */
 #include "backends/cuda/kernels/tensor_product_tile.h"
-#include "backends/cuda/kernels/tensor_warpgroups.h"
 #include "backends/cuda/kernels/wgmma.h"
 
 #ifdef GM_WGMMA
 
+constexpr gm_u32 GM_TW_ROWS = gm_row_tensor_matmul_warpgroups.rows;
+constexpr gm_u32 GM_TW_COLS = gm_row_tensor_matmul_warpgroups.cols;
+constexpr gm_u32 GM_TW_STAGES = gm_row_tensor_matmul_warpgroups.stages;
+/* A row of a stage has 32 words of 32 bits, which hold 64 bf16 values. */
+constexpr gm_u32 GM_TW_WORDS = 32, GM_TW_STAGE_WORDS = (GM_TW_ROWS + GM_TW_COLS) * GM_TW_WORDS;
+/* The 128-byte swizzle repeats every eight rows, and a stage must begin where it does. */
+constexpr gm_u32 GM_TW_ALIGN_BYTES = 1024;
+static_assert(gm_row_tensor_matmul_warpgroups.shared_bytes ==
+              4 * GM_TW_STAGES * GM_TW_STAGE_WORDS + GM_TW_ALIGN_BYTES);
 /* Loads run this many stages ahead. */
 constexpr int GM_TW_AHEAD = GM_TW_STAGES - 2;
 /* One wgmma consumes 16 terms. */
@@ -68,13 +75,11 @@ static __device__ __forceinline__ void gm_tw_stage_multiply(float acc[GM_TW_EIGH
     gm_wgmma_commit();
 }
 
-/* Computes one tile of y. The launch must provide GM_TW_LOCAL_BYTES of dynamic shared memory. The
-   kernel ignores `hashes`, since the SM has no other thread block to keep its tensor cores busy
-   during the hashing. */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_matmul_warpgroups(GM_TE_PRODUCT)
+/* Computes one tile of y. The kernel cannot hash it, since the SM has no other thread block to keep
+   its tensor cores busy during the hashing. */
+GM_TENSOR_KERNEL(tensor_matmul_warpgroups, const gm_matmul_args x)
 {
-    const gm_te_tile tile = gm_te_tile_of(GM_TW_ROWS, GM_TW_COLS, GM_TE_GIVEN);
+    const gm_te_tile tile = gm_te_tile_of(x, GM_TW_ROWS, GM_TW_COLS, GM_GROUP(1));
     const gm_u32 warpgroup = gm_warpgroup();
     gm_u32 *stages = gm_local_given();
     stages += (0u - gm_local_address(stages)) % GM_TW_ALIGN_BYTES / 4;
