@@ -39,7 +39,7 @@ done
 sources="$cpu/int8.c $cpu/int8_conv.c $cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm/gemm.c $cpu/gemm/gemm_areas.c $cpu/gemm/gemm_own.c $cpu/gemm/gemm_thin.c $cpu/gemm/gemm_panels.c $cpu/gemm/gemm_levels.c
          $cpu/gemm/gemm_micro_neon.c $cpu/gemm/gemm_micro_scalar.c $cpu/gemm/gemm_pack.c $cpu/launch.c
          $cpu/level/levels.c $cpu/memory.c $cpu/prepared.c $cpu/selftest.c $cpu/trace.c
-         src/backends/common/exec.c src/backends/common/fusion.c $work/registry.c src/backends/common/lower/*.c src/backends/common/select.c src/backends/common/share.c
+         src/backends/common/exec.c src/backends/common/fusion.c src/backends/common/kernel.c $work/registry.c src/backends/common/lower/*.c src/backends/common/select.c src/backends/common/share.c
          src/backends/common/selftest/*.c src/backends/common/exec_plan.c src/backends/common/workspace.c $work/random.c
          src/foundations/tensors/autodiff.c src/foundations/tensors/builder.c src/foundations/tensors/check.c src/foundations/tensors/commit*.c src/foundations/tensors/finish.c src/foundations/tensors/op.c
          src/foundations/tensors/plan*.c src/foundations/tensors/profile.c src/foundations/tensors/program.c src/foundations/tensors/quant.c src/foundations/tensors/tensor.c src/foundations/tensors/ops/*.c
