@@ -318,7 +318,7 @@ class Resuming(Case):
         self.saw("starts from step 0", "checkpoint-1 is not used")
 
     def test_stored_runs_end_as_they_would_have(self):
-        for name in ("stopped-misread", "stopped-overrides", "stopped-fast"):
+        for name in ("stopped-misread", "stopped-overrides", "stopped-fast", "stopped-fast4"):
             with tarfile.open(STORED / f"{name}.txz") as archive:
                 archive.extractall(name)
             with contextlib.chdir(name):

@@ -3,6 +3,7 @@
 The sample stopped-misread comes from release f218569, with input files that this release misread.
 The sample stopped-overrides has overridden config fields and a run.json.
 The sample stopped-fast comes from release 30a5275, which gave fast/1 its base in f32.
+The sample stopped-fast4 has job version 4, under which fast/1 keeps a base in NF4.
 tests/cli/no_silent_loss.py resumes them.
 """
 
@@ -40,6 +41,8 @@ with tempfile.TemporaryDirectory() as folder:
             {"messages": [said("user", "Two?"), call], "functions": [tool]},
         ]
     fast = {"version": None, "profile": "fast/1"} if name == "stopped-fast" else {}
+    if name == "stopped-fast4":
+        fast = {"version": 4, "profile": "fast/1", "model": {"quantize": "nf4"}}
     job(rows, adapter={"from": "first"}, train={"steps": 200, "seq": 256}, **fast)
     done = subprocess.run([*train, "whole"], check=True, capture_output=True).stdout
     write("params.txt", json.loads(done.splitlines()[-1])["params"])

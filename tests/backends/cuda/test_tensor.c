@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backends/common/selftest/selftest.h"
+#include "backends/common/selftest/selftest_trial.h"
 #include "backends/cuda/device.h"
 #include "gm_test.h"
 #include "kit.h"
@@ -217,8 +217,19 @@ Test(cuda_tensor, cores_that_drop_one_bit_too_many_are_not_used)
 
 /* ---- fallbacks ---- */
 
+static void expect_fused_exact(struct gm_device *device, enum gm_profile profile)
+{
+    struct gm_trial t = {.device = device, .profile = profile, .seed = 1};
+    struct gm_error err = {0};
+    t.end = gm_selftest_case_count(profile);
+    cr_assert_eq(gm_trial_begin(&t, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_trial_check(&t, &err), GM_OK, "%s", err.text);
+    gm_trial_fini(&t);
+}
+
 /* The device is opened as a worker opens it, which runs the start-up test on a second instance. The
-   conformance cases `only` would launch the faulty kernel. */
+   conformance cases `only` would launch the faulty kernel. Only the cases of the start-up test
+   launch a fused one, which has NULL there. */
 static void expect_alone_dropped(enum gm_kernel faulty, enum gm_profile profile, const char *only)
 {
     struct gm_device *device;
@@ -240,7 +251,10 @@ static void expect_alone_dropped(enum gm_kernel faulty, enum gm_profile profile,
     const uint64_t replaced = cuda_counter(gm_kernel_name(fallback));
     device->tuning->preferred = faulty;
     device->tuning->compute_units = 1;
-    expect_exact(device, profile, only);
+    if (only != NULL)
+        expect_exact(device, profile, only);
+    else
+        expect_fused_exact(device, profile);
     cr_assert_eq(cuda_counter(gm_kernel_name(faulty)), launches);
     cr_assert(fallback == 0 || gm_kernel_row(faulty)->cols == 0 ||
               cuda_counter(gm_kernel_name(fallback)) > replaced);
@@ -263,6 +277,6 @@ Test(cuda_tensor, warpgroups_that_drop_one_bit_too_many_leave_the_other_kernels)
 FAULT_TEST(tensor_matmul_64, GM_PROFILE_TENSOR25, "matmul_bf16")
 FAULT_TEST(tensor_weights, GM_PROFILE_TENSOR25, "matmul_nf4")
 FAULT_TEST(tensor_attention_grad_q_128, GM_PROFILE_TENSOR25, "attention_grad")
-FAULT_TEST(tensor_map, GM_PROFILE_TENSOR25, "gelu")
+FAULT_TEST(tensor_map, GM_PROFILE_TENSOR25, NULL)
 FAULT_TEST(tensor_int8_128, GM_PROFILE_INT8, "matmul")
-FAULT_TEST(tensor_norm_codes, GM_PROFILE_INT8, "rmsnorm")
+FAULT_TEST(tensor_norm_codes, GM_PROFILE_INT8, NULL)

@@ -27,6 +27,14 @@ uint64_t gm_lower_gpu_words(uint64_t terms)
     return gm_u64_divide_up(terms, BLOCK_TERMS) * (BLOCK_TERMS / 2);
 }
 
+/* A kernel that prepares operands for one generation's matmul runs only together with it. */
+static bool is_preferred(const struct gm_tuning *tuning, enum gm_kernel kernel)
+{
+    const struct gm_kernel_row *wanted = gm_kernel_row(tuning->preferred);
+    return kernel == tuning->preferred ||
+           (wanted->cols == 0 && wanted->only != 0 && wanted->only == gm_kernel_row(kernel)->only);
+}
+
 struct gm_lower_gpu_tiles gm_lower_gpu_tiles_choose(const struct gm_tuning *tuning,
                                                     enum gm_kernel_role role, unsigned can,
                                                     uint64_t m, uint64_t n, uint64_t count,
@@ -41,7 +49,7 @@ struct gm_lower_gpu_tiles gm_lower_gpu_tiles_choose(const struct gm_tuning *tuni
         const double cost = gm_lower_gpu_tiles_cost(row->rows * row->cols, row->rate, tiles * count,
                                                     terms, gm_u64_max(tuning->compute_units, 1));
         const bool usable = gm_kernel_is_for(kernel, tuning);
-        if (usable && kernel == tuning->preferred)
+        if (usable && is_preferred(tuning, kernel))
             return (struct gm_lower_gpu_tiles){kernel, tiles, cost};
         if (best.count == 0 || (usable && cost < best.cost))
             best = (struct gm_lower_gpu_tiles){kernel, tiles, usable ? cost : (double)INFINITY};
