@@ -1,8 +1,11 @@
 # An interruptible card through dstack (docs/guides/rent-cards.md). No cloud was tried.
-# Put your copy of the image of docker/README.md below, and create a fleet. Then, with INVITATION in the environment:
+# Put your copy of the image of docker/README.md below, and create a fleet. Then start two groups of
+# cards, which check each other, with an invitation each:
 #
-#   for i in $(seq 10); do dstack apply -f dstack.yml --name "gradmill-$i" --yes --detach; done
-#   for i in $(seq 10); do dstack stop "gradmill-$i" --yes; done
+#   for group in a b; do for i in $(seq 5); do
+#       INVITATION=$(cat "cards-$group.txt") dstack apply -f dstack.yml --name "gradmill-$group-$i" --yes --detach
+#   done; done
+#   for group in a b; do for i in $(seq 5); do dstack stop "gradmill-$group-$i" --yes; done; done
 #
 # Each card is a run of its own, since dstack restarts all nodes of a run when one is lost.
 type: task

@@ -1,7 +1,8 @@
 # Interruptible cards on any cloud that SkyPilot knows (docs/guides/rent-cards.md). No cloud was tried.
-# Copy a release archive to gradmill.tar.gz in the current folder. Then:
+# Copy a release archive to gradmill.tar.gz in the current folder. Then start two groups of cards, which check
+# each other, with an invitation each:
 #
-#   sky jobs launch skypilot.yaml --num-jobs 10 --secret INVITATION
+#   for group in a b; do INVITATION=$(cat "cards-$group.txt") sky jobs launch skypilot.yaml --num-jobs 5 --secret INVITATION; done
 #   sky jobs cancel --all
 #
 # SkyPilot replaces a card that is preempted, and ends its instance when the worker exits.

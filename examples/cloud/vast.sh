@@ -1,10 +1,11 @@
 #!/bin/sh
 # Bids for interruptible GPUs at Vast (docs/guides/rent-cards.md). This script has not been tested
-# against a real cloud. Set IMAGE to your copy of the image from docker/README.md, and INVITATION to
-# the broker's invitation:
+# against a real cloud. Set IMAGE to your copy of the image from docker/README.md. Start two groups of
+# cards, which check each other, with an invitation each and with offers of different hosts:
 #
 #   vastai search offers --type bid 'num_gpus=1 gpu_ram>=24 disk_space>=100 inet_down>=500' -o dph
-#   vast.sh DOLLARS-AN-HOUR OFFER...
+#   INVITATION=$(cat cards-a.txt) vast.sh DOLLARS-AN-HOUR OFFER...
+#   INVITATION=$(cat cards-b.txt) vast.sh DOLLARS-AN-HOUR OFFER...
 #   vastai destroy instances ID...
 #
 # An instance costs money until it is destroyed, even after its worker has exited. vastai takes

@@ -31,7 +31,7 @@ ask status --json >"$dir/jobs.txt" || fail "no status"
 account=$(ask account --json | sed -n 1p | text_field free)
 [ "$account" = "${credits:-999.999998873}" ] || fail "the account has $account"
 is_migrated() {
-    [ "$(server_ask "$postgres_port" "SELECT version FROM $1.gradmill_broker")" = 22 ]
+    [ "$(server_ask "$postgres_port" "SELECT version FROM $1.gradmill_broker")" = 24 ]
 }
 until_true is_migrated public
 until_true is_migrated public_desk_2

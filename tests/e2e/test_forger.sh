@@ -40,7 +40,7 @@ job_tend() {
     case $(job_text text) in
         *'its second key '*' is not connected'*)
             [ "$(trials all few few)" = all ] || runs "$forger" || ask cancel "$job" >/dev/null 2>&1 ;;
-        *'no other key is connected'* | *'other than the twin'*) [ -f "$dir/b.pid" ] || worker_start b ;;
+        *'no other owner is connected'* | *'other than the twin'*) [ -f "$dir/b.pid" ] || worker_start b ;;
     esac
     return 1
 }

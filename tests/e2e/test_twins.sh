@@ -64,7 +64,7 @@ verify_begins 0 ' Two keys signed the same result for all 24 steps'
 grep -q 'A trusted worker may stand in for it' "$dir/verify.log" || fail "second runs: $(cat "$dir/verify.log")"
 ask verify "$job" --replay 2 >/dev/null 2>&1 || fail "verify --replay of twins ended with $?"
 grep -qh 'replayed .* 0 audits, 0 B of evidence' "$dir/a.log" "$dir/b.log" || fail "no twin ran without audits"
-quote_says 'Only one connected key' --workers "$dir/a.key.pub" || fail "the quote ignores --workers"
+quote_says 'Only one connected owner' --workers "$dir/a.key.pub" || fail "the quote ignores --workers"
 quote_says '2 suitable devices' --workers "$dir/a.key.pub" --second "$dir/b.key.pub" || fail "the quote ignores --second"
 worker_leave b
 

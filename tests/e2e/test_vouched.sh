@@ -7,7 +7,7 @@ market_open "$1"
 replicas=
 segments=always
 
-names_ways_out() { grep -q 'another worker.*members add KEY --vouch.*verify.replicate=0'; }
+names_ways_out() { grep -q 'another invitation.*members add KEY --vouch.*verify.replicate=0'; }
 quote_waits() { ask submit "$dir/$1.json" --dry-run 2>/dev/null | tr '\n' ' ' | names_ways_out; }
 submit() {
     rm -rf "$dir/fetched"
@@ -31,7 +31,7 @@ for kind in job rounds; do
     until_true quote_waits "$kind"
     submit "$kind"
     names_ways_out <"$dir/submit.txt" || fail "submit does not say that $kind waits: $(cat "$dir/submit.txt")"
-    until_true job_says 'no other key is connected.*--vouch.*verify.replicate=0'
+    until_true job_says 'no other owner is connected.*--vouch.*verify.replicate=0'
     [ "$(job_number step)" = 0 ] || fail "the buyer pays for steps that nobody can confirm"
     ! ask fetch "$job" --out "$dir/untrained" 2>/dev/null || fail "untrained weights pass as a result"
     ask status "$job" --json | grep -q '"usable":false' || fail "a job without weights is called usable"

@@ -43,7 +43,7 @@ worker_start a
 ! ask submit --state "$dir/moving" 2>/dev/null || fail "a move drops the named second key"
 rm "$dir/moving/second.txt"
 job=$(ask submit --state "$dir/moving" --json 2>/dev/null | text_field job)
-until_true job_says 'no other key is connected'
+until_true job_says 'no other owner is connected'
 worker_start b
 job_wait
 rm -rf "$dir/fetched"

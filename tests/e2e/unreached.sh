@@ -35,5 +35,5 @@ wide_strand() {
     operate credit "$dir/requester.key.pub" 1 >/dev/null || fail "no credits"
     job=$(ask submit "$dir/wide.json" --budget 1 --json 2>"$dir/submit.txt" | text_field job)
     worker_start house --no-segments
-    until_true job_says 'no other key is connected that could repeat it'
+    until_true job_says 'no other owner is connected that could repeat it'
 }

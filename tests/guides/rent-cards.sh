@@ -21,8 +21,9 @@ cards_churn() {
     lost=$!
     until_true has_tokens card/gradmill-worker lease
     kill -KILL $lost
-    for name in second third; do
-        be $name
+    for group in a b; do
+        be "card-$group"
+        INVITATION=$(cat "../mine/cards-$group.txt")
         eval "$card"
     done
 }

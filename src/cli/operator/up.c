@@ -158,6 +158,7 @@ static enum gm_status invitations_ensure(struct up *up)
                                                         options, &up->broker)));
     GM_TRY(invitation_ensure(up, "worker", worker));
     GM_TRY(invitation_ensure(up, "vouched_worker", vouched));
+    GM_TRY(invitation_ensure(up, "second_worker", worker));
     return invitation_ensure(up, "buyer", buyer);
 }
 
@@ -304,12 +305,16 @@ static void ready_print(const struct up *up)
     gm_plain_print(stdout, "Status page: %s\n",
                    up->page[0] != '\0' ? up->page : "none, because libmicrohttpd is not installed");
     /* A script that takes the first line must not hand a rented host the vouching one. */
-    worker_line_print(up, "worker",
-                      "rented or other people's machines, whose steps a second one repeats");
+    worker_line_print(
+        up, "worker",
+        "rented or other people's machines of one owner, whose steps another owner repeats");
     worker_line_print(up, "vouched_worker",
                       "machines of your own, for which you vouch, so keep this line from others");
-    (void)puts("Add --label NAME to tell them apart in gradmill status. A PC that somebody uses,\n"
-               "also with Windows, takes either line so: gradmill service install --join \"LINE\"");
+    worker_line_print(up, "second_worker",
+                      "machines of a second owner, who must not see the first line");
+    (void)puts("Each further owner gets a line from: gradmill invite --role worker --uses 100\n"
+               "Add --label NAME to tell them apart in gradmill status. A PC that somebody uses,\n"
+               "also with Windows, takes a line so: gradmill service install --join \"LINE\"");
     (void)printf("\nFor one buyer on another machine, until %s (gradmill invite admits more):\n",
                  invitation_expiry(up, "buyer", expiry));
     gm_plain_print(stdout, "  echo '%s' | gradmill join -\n", invitation_text(up, "buyer", "line"));
@@ -364,13 +369,14 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
                                           .lends = true});
     gm_access_stream_close(stdout);
     if (gm_args_has(up->call->args, "--json"))
-        GM_TRY(gm_json_print(json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:b}", "event", "ready",
-                                       "address", up->address, "key", up->pool.broker_key, "page",
-                                       up->page, "worker", invitation_text(up, "worker", "line"),
-                                       "vouched_worker",
-                                       invitation_text(up, "vouched_worker", "line"), "buyer",
-                                       invitation_text(up, "buyer", "line"), "joined", up->joined),
-                             err));
+        GM_TRY(gm_json_print(
+            json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:b}", "event", "ready", "address",
+                      up->address, "key", up->pool.broker_key, "page", up->page, "worker",
+                      invitation_text(up, "worker", "line"), "second_worker",
+                      invitation_text(up, "second_worker", "line"), "vouched_worker",
+                      invitation_text(up, "vouched_worker", "line"), "buyer",
+                      invitation_text(up, "buyer", "line"), "joined", up->joined),
+            err));
     else
         ready_print(up);
     (void)fflush(stdout);

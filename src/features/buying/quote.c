@@ -62,7 +62,8 @@ static void device_notes_add(const struct gm_market_quote *quoted, struct notes 
              : quote->trusted_knows ? "has the memory for this job"
                                     : "is new enough for this job");
     else if (quote->lacks_second)
-        NOTE(notes, "Only one connected key can run this job, so it would wait for a second one%s.",
+        NOTE(notes,
+             "Only one connected owner can run this job, so it would wait for a second one%s.",
              quoted->replicated ? ": " GM_TWIN_WAYS_OUT : "");
     else if (quote->seconds == 0)
         NOTE(notes, "The broker does not know the speed of all its devices yet.");

@@ -34,8 +34,8 @@ struct gm_assurance {
 
 /* What can be done for a job that cannot get a second key. */
 #define GM_TWIN_WAYS_OUT                                                                           \
-    "connect another worker, have the operator vouch for this one (gradmill members add KEY "      \
-    "--vouch), or accept spot checks alone (--set verify.replicate=0)"
+    "connect a worker by another invitation, have the operator vouch for one (gradmill members "   \
+    "add KEY --vouch), or accept spot checks alone (--set verify.replicate=0)"
 
 /* Appends sentences that describe how well the weights were verified, one on each line. */
 void gm_assurance_text_append(const struct gm_assurance *known,

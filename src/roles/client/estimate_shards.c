@@ -65,10 +65,12 @@ static void trusted_stragglers_remove(const struct view *view,
     const struct gm_estimate_job *job = view->job;
     const double fast_s = compute_s(provider, job->gradient_flops) +
                           upload_s(view, provider, job->sizes.upload_bytes[GM_TASK_GRADIENT]);
+    const double steps = steps_remaining(job);
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        if (device->trusted && gm_fit_is_straggler(1000 * compute_s(device, job->gradient_flops), 1,
-                                                   1000 * fast_s, job->recipe.shard_count))
+        if (device->trusted &&
+            gm_fit_is_straggler(1000 * compute_s(device, job->gradient_flops), steps, 1000 * fast_s,
+                                steps * job->recipe.shard_count))
             team->has[i] = false;
     }
 }

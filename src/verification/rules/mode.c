@@ -57,6 +57,11 @@ bool gm_mode_is_replayable(const struct gm_mode_capacity *capacity, uint64_t lea
     return capacity->trusted_fits && capacity->trusted_ms <= (double)lease_ms;
 }
 
+bool gm_mode_is_clearly_faster(double fast_ms, double slow_ms, uint32_t steps)
+{
+    return fast_ms > 0 && slow_ms >= GAIN_TIMES * fast_ms && (slow_ms - fast_ms) * steps >= GAIN_MS;
+}
+
 static bool segments_are_faster(const struct gm_mode_facts *facts)
 {
     const double rate = facts->capacity->group_flops_per_s;
@@ -64,8 +69,7 @@ static bool segments_are_faster(const struct gm_mode_facts *facts)
     const double shards_ms = gm_mode_sharded_step_ms(facts->capacity, facts->recipe);
     if (facts->in_segments)
         return shards_ms == 0 || shards_ms * RETURN_TIMES >= alone_ms;
-    return alone_ms > 0 && shards_ms >= GAIN_TIMES * alone_ms &&
-           (shards_ms - alone_ms) * (facts->recipe->step_count - facts->step) >= GAIN_MS;
+    return gm_mode_is_clearly_faster(alone_ms, shards_ms, facts->recipe->step_count - facts->step);
 }
 
 /* A job that runs in segments keeps doing so until shards are known to be faster, or until it has
@@ -113,7 +117,7 @@ const char *gm_mode_reason(enum gm_mode mode)
         [GM_MODE_SHARDS_FAST_ENOUGH] =
             "segments would not save both 30 s and half of the remaining time",
         [GM_MODE_SHARDS_DIVERGING] = "a trusted worker is to confirm that this step diverges",
-        [GM_MODE_SHARDS_NO_TWIN] = "no second key could repeat its segments",
+        [GM_MODE_SHARDS_NO_TWIN] = "no second owner could repeat its segments",
         [GM_MODE_SEGMENTS_FORCED] = "the operator prefers them",
         [GM_MODE_SEGMENTS_FED] = "a fed job samples from weights that stay on one device",
         [GM_MODE_SEGMENTS_DILOCO] = "each replica of a DiLoCo job is one",

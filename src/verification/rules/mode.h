@@ -82,6 +82,9 @@ struct gm_mode_facts {
 };
 
 enum gm_mode gm_mode_choose(const struct gm_mode_facts *facts);
+/* Whether steps of `fast_ms` in the place of `slow_ms` save both half of the time and 30 s. A time
+   of 0 is unknown. */
+bool gm_mode_is_clearly_faster(double fast_ms, double slow_ms, uint32_t steps);
 /* Whether a job in shards is so much slower than on one device that its buyer should be told. */
 bool gm_mode_is_wasteful(double shards_ms, double alone_ms, uint32_t steps);
 

@@ -517,3 +517,27 @@ Test(members, a_new_partition_learns_the_members_and_changes_are_confirmed_when_
     gm_desk_fini(&first);
     gm_desk_fini(&second);
 }
+
+static bool share_owner(const struct gm_desk *desk, int a, int b)
+{
+    return gm_broker_keys_share_owner(desk->broker, &desk->keys[a].public_key,
+                                      &desk->keys[b].public_key);
+}
+
+Test(members, a_key_keeps_its_first_owner_through_invitations_removals_and_restarts)
+{
+    static struct gm_desk desk;
+    closed_broker_init(&desk);
+    invite(&desk, 1, 10, "");
+    cr_assert(redeem(&desk, FIRST, 1, "") == GM_OK && redeem(&desk, SECOND, 1, "") == GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_REMOVE, SECOND, "", ""), GM_OK);
+    invite(&desk, 2, 10, "other");
+    for (int who = FIRST; who <= THIRD; who++)
+        cr_assert_eq(redeem(&desk, who, 2, ""), GM_OK);
+    cr_assert_eq(member_change_send(&desk, GM_MEMBER_ADD, FOURTH, "", ""), GM_OK);
+    cr_assert_eq(redeem(&desk, FOURTH, 2, ""), GM_OK);
+    gm_desk_restart(&desk);
+    cr_assert(share_owner(&desk, FIRST, SECOND) && share_owner(&desk, BUYER, THIRD));
+    cr_assert_not(share_owner(&desk, FIRST, THIRD) || share_owner(&desk, THIRD, FOURTH));
+    gm_desk_fini(&desk);
+}

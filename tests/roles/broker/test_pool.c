@@ -188,6 +188,28 @@ Test(pool, a_job_that_nobody_can_run_keeps_no_card_from_other_jobs)
     cr_assert_eq(segment_await(), 48);
 }
 
+Test(pool, a_worker_that_crashes_in_every_run_rests_like_a_broken_card)
+{
+    const struct gm_lab_options options = market_options(STEPS);
+    market_open(&market, &options, 0);
+    for (int i = 0; i < 6; i++) {
+        segment_await();
+        while (market_job(&market)->segments.count > 0)
+            market_wait(&market, 2, NULL);
+    }
+    cr_assert(may_run_other_job());
+    cr_assert_eq(segment_await(), 48);
+}
+
+Test(pool, a_card_that_fails_at_two_jobs_in_turns_rests_from_both)
+{
+    struct gm_broker_slot slot = {
+        .failures = {.count = 3, .until_mono_ms = 1, .jobs = {{{1}}, {{2}}}}};
+    for (uint8_t job = 1; job <= 3; job++)
+        cr_assert_eq(gm_broker_slot_backs_off(&slot, &(struct gm_broker_job){.id = {{job}}}, 0),
+                     job < 3);
+}
+
 /* ---- what people see ---- */
 
 static void labelled_worker_run(void)

@@ -471,7 +471,7 @@ Test(twins, without_a_second_key_the_job_waits_and_says_so)
     run_all(&market, FIRST);
     market_wait(&market, 10000, NULL);
     cr_assert(job_info().state == GM_JOB_RUNNING && job_info().single_steps == STEPS);
-    cr_assert(market_explains(&market, "2 waiting for another key; no other key is connected"));
+    cr_assert(market_explains(&market, "2 waiting for another key; no other owner is connected"));
     cr_assert(job_info().reasons & gm_reason_bit(GM_REASON_WAITS));
     cr_assert(market_explains_key(&market, FIRST, "segment from step 0: 20 of 20 steps"));
     cr_assert(market_explains_key(&market, FIRST, "the pay for 2 segments waits for a replay"));

@@ -215,7 +215,7 @@ static void expect_waiting(struct gm_sim *sim)
     cr_assert_eq(owed_pending_segment_count(sim), count);
     cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_RUNNING);
     cr_assert_not_null(
-        strstr(job_status_text(sim), "no other key is connected that could repeat it"), "%s",
+        strstr(job_status_text(sim), "no other owner is connected that could repeat it"), "%s",
         job_status_text(sim));
     segment_memory_set(sim, 1, sim->market.machines[2].segment_bytes);
     run_for(sim, HOUR_MS);

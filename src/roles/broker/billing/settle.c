@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "foundations/base/mem.h"
 #include "roles/broker/billing/budget.h"
 #include "roles/broker/billing/pay.h"
 #include "roles/broker/state/escrow.h"
@@ -119,6 +120,21 @@ static enum gm_status worker_pay(struct gm_broker *broker, struct gm_broker_job 
     return worker->banned ? GM_OK : gm_broker_lease_pay(broker, job, lease, worker);
 }
 
+static enum gm_status operator_pay(struct gm_broker *broker, struct gm_broker_job *job,
+                                   const struct gm_broker_lease *lease)
+{
+    struct gm_broker_worker *worker;
+    const uint64_t spent_nano = job->budget.spent_nano;
+    GM_TRY(gm_broker_worker_get(broker, &lease->key, &worker));
+    GM_TRY(gm_broker_trusted_work_charge(broker, job, lease));
+    struct gm_broker_trusted_work *work = &worker->as_trusted;
+    work->tasks++;
+    work->flops = gm_u64_saturating_add(work->flops, gm_broker_lease_flops(job, lease));
+    work->nano = gm_u64_saturating_add(work->nano, job->budget.spent_nano - spent_nano);
+    gm_broker_mark_set(&worker->mark);
+    return GM_OK;
+}
+
 static bool is_banned(const struct gm_broker *broker, const struct gm_key_public *key)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
@@ -184,7 +200,6 @@ enum gm_status gm_broker_lease_settle(struct gm_broker *broker, struct gm_broker
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
     if (peer != NULL)
         peer->slots[lease->slot].failures = (struct gm_broker_failures){.count = 0};
-    return gm_broker_is_house(broker, &lease->key)
-               ? gm_broker_trusted_work_charge(broker, job, lease)
-               : worker_pay(broker, job, lease, rule.effects);
+    return gm_broker_is_house(broker, &lease->key) ? operator_pay(broker, job, lease)
+                                                   : worker_pay(broker, job, lease, rule.effects);
 }

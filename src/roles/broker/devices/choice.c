@@ -302,13 +302,14 @@ static bool trusted_can_repeat(const struct gm_broker *broker, const struct gm_b
            gm_fit_replay_is_timely(trusted_rate, rate, flops, broker->config.segment_ms);
 }
 
-/* Notes the job's only provider if nobody could repeat its segments. The buyer would pay for steps
+/* Notes the job's only owner if nobody could repeat its segments. The buyer would pay for steps
    that the job must withhold. */
 static void lone_key_note(const struct gm_broker *broker, struct gm_broker_job *job,
-                          const struct gm_key_public *key)
+                          const struct gm_broker_owners *owners)
 {
     struct gm_broker_job_supply *supply = &job->segments.supply;
-    if (job->twins && supply->key_count == 1 && job->segments.second.choice != GM_SECOND_NAMED &&
+    const struct gm_key_public *key = &owners->first;
+    if (job->twins && owners->count == 1 && job->segments.second.choice != GM_SECOND_NAMED &&
         gm_broker_needs_twin(broker, job, key) &&
         !trusted_can_repeat(broker, job, supply->capacity.segment_flops_per_s))
         supply->lone = *key;
@@ -354,14 +355,12 @@ static void job_capacity_update(struct gm_broker *broker, struct gm_broker_job *
                                 ? now
                                 : supply->eligible_mono_ms};
     gm_broker_nan_panel_update(broker, job);
-    const struct gm_key_public *provider = NULL;
+    struct gm_broker_owners owners = {};
     for (size_t i = 0; job->recipe.site_count == 0 && i < broker->peer_count; i++) {
-        if (peer_supply_add(broker, job, broker->peers[i]) && !broker->peers[i]->house) {
-            provider = &broker->peers[i]->key;
-            supply->key_count++;
-        }
+        if (peer_supply_add(broker, job, broker->peers[i]) && !broker->peers[i]->house)
+            gm_broker_owners_add(broker, job, &owners, &broker->peers[i]->key);
     }
-    lone_key_note(broker, job, provider);
+    lone_key_note(broker, job, &owners);
     supply->replayable = gm_mode_is_replayable(capacity, broker->config.lease_ms_min);
     const struct gm_recipe owing =
         gm_audit_recipe_owing(&job->recipe, gm_broker_owed_ppm(broker, job));

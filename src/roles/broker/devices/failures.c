@@ -18,8 +18,10 @@ bool gm_broker_slot_backs_off(const struct gm_broker_slot *slot, const struct gm
                               uint64_t mono_ms)
 {
     const struct gm_broker_failures *failures = &slot->failures;
-    return mono_ms < failures->until_mono_ms &&
-           (failures->device_count >= FAILURES_MIN || gm_broker_id_equal(&failures->job, &job->id));
+    bool failed = failures->device_count >= FAILURES_MIN;
+    for (size_t i = 0; i < GM_BROKER_FAILED_JOBS; i++)
+        failed |= gm_broker_id_equal(&failures->jobs[i], &job->id);
+    return failed && mono_ms < failures->until_mono_ms;
 }
 
 uint64_t gm_broker_slot_void_ms(const struct gm_broker_slot *slot, uint64_t mono_ms)
@@ -50,7 +52,7 @@ enum gm_status gm_broker_failure_note(struct gm_broker *broker, const struct gm_
     if (failures->count++ == 0)
         failures->since_mono_ms = lease->granted_mono_ms;
     failures->device_count += blame == GM_BROKER_BLAME_DEVICE;
-    failures->job = lease->job;
+    failures->jobs[failures->count % GM_BROKER_FAILED_JOBS] = lease->job;
     (void)snprintf(failures->why, sizeof failures->why, "%s", why);
     if (!gm_broker_slot_keeps_failing(slot))
         return GM_OK;

@@ -1,14 +1,14 @@
 /* Back-off for a device that keeps failing.
 
-   A broken GPU fails without being provably wrong, so it is never banned, and it would take and
-   lose the same work forever. From its third failure in a row, a slot (one device of a worker)
-   therefore gets no work for a while after each failure, twice as long each time. Any accepted
-   result resets the count.
+   A broken GPU fails, and a worker crashes, without being provably wrong, so it is never banned,
+   and it would take and lose the same work forever. From its third failure in a row, a slot (one
+   device of a worker) therefore gets no work for a while after each failure, twice as long each
+   time. Any accepted result resets the count.
 
    A buyer must not be able to idle the fleet with a job that nobody can run. So a slot backs off
-   from all jobs only for failures that its device must have caused, and otherwise only from the job
-   at which it failed. A back-off never keeps a key from answering a dispute. Trusted workers and
-   federated sites never back off, because nobody could stand in for them. */
+   from all jobs only for failures that its device must have caused, and otherwise only from the
+   jobs at which it last failed. A back-off never keeps a key from answering a dispute. Trusted
+   workers and federated sites never back off, because nobody could stand in for them. */
 #ifndef GM_BROKER_DEVICES_FAILURES_H
 #define GM_BROKER_DEVICES_FAILURES_H
 

@@ -7,6 +7,7 @@
 #include "roles/broker/state/list.h"
 #include "roles/broker/state/query.h"
 #include "roles/broker/state/segment/second_runs.h"
+#include "roles/broker/state/trust.h"
 
 enum { DRAWS_MAX = 16 }; /* Each draw looks at all peers, so one update makes at most this many. */
 
@@ -167,7 +168,8 @@ static void failed_checkers_drop(const struct gm_broker *broker, struct gm_broke
         struct gm_broker_pair *pair = all->pairs[i], *second = pair_find(job, &pair->second);
         idle_second_penalize(broker, job, pair);
         pair->drawn = pair->drawn && !has_failed(broker, job, pair);
-        if (second == NULL || has_failed(broker, job, second))
+        if (second == NULL || has_failed(broker, job, second) ||
+            !gm_broker_keys_are_independent(broker, job, &pair->key, &second->key))
             pair->second = nobody;
         else
             second->served_count += pair->waiting_step != no_step || is_present(broker, pair);
@@ -203,25 +205,32 @@ static bool checkers_draw(const struct gm_broker *broker, struct gm_broker_job *
 }
 
 static struct gm_broker_pair *least_busy_checker(const struct gm_broker *broker,
-                                                 const struct gm_broker_job *job)
+                                                 const struct gm_broker_job *job,
+                                                 const struct gm_key_public *checked, bool *any)
 {
     const struct gm_broker_second_key *all = &job->segments.second;
     struct gm_broker_pair *found = NULL;
+    *any = false;
     for (size_t i = 0; i < all->pair_count; i++) {
         struct gm_broker_pair *pair = all->pairs[i];
-        if (pair->drawn && is_present(broker, pair) &&
-            (found == NULL || pair->served_count < found->served_count))
+        if (!pair->drawn || !gm_broker_keys_are_independent(broker, job, checked, &pair->key))
+            continue;
+        *any = true;
+        if (is_present(broker, pair) && (found == NULL || pair->served_count < found->served_count))
             found = pair;
     }
     return found;
 }
 
+/* A key whose owner has all of the job's checkers gets a drawn key, as these checkers do. */
 static struct gm_broker_pair *second_choose(const struct gm_broker *broker,
                                             struct gm_broker_job *job,
                                             const struct gm_broker_pair *pair)
 {
-    if (!pair->drawn)
-        return least_busy_checker(broker, job);
+    bool has_checker;
+    struct gm_broker_pair *checker = least_busy_checker(broker, job, &pair->key, &has_checker);
+    if (!pair->drawn && has_checker)
+        return checker;
     struct gm_key_public key = gm_broker_checker_draw(broker, job, serves_nobody, &pair->key);
     if (gm_broker_is_nobody(&key))
         key = gm_broker_checker_draw(broker, job, may_check, &pair->key);
@@ -275,12 +284,14 @@ void gm_broker_pairs_update(struct gm_broker *broker, struct gm_broker_job *job)
 {
     if (!gm_recipe_has_twins(&job->recipe))
         return;
-    for (size_t i = 0; i < broker->peer_count; i++) {
+    struct gm_broker_owners checkers = {};
+    for (size_t i = 0; checkers.count < 2 && i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
-        job->segments.supply.shard_checker_count += !peer->house &&
-                                                    may_check(broker, job, &peer->key) &&
-                                                    gm_broker_key_can_run(broker, job, &peer->key);
+        if (!peer->house && may_check(broker, job, &peer->key) &&
+            gm_broker_key_can_run(broker, job, &peer->key))
+            gm_broker_owners_add(broker, job, &checkers, &peer->key);
     }
+    job->segments.supply.has_two_checkers = checkers.count == 2;
     if (job->segments.second.choice != GM_SECOND_NAMED)
         pairs_renew(broker, job);
     for (size_t i = 0; i < job->task_count; i++) {

@@ -97,9 +97,13 @@ static const struct gm_broker_job *other_checked_job(const struct gm_broker *bro
                                                      const struct gm_broker_peer *peer)
 {
     const struct gm_broker_job *other = gm_broker_job_find(broker, &peer->second_of);
-    return other != NULL && other != job && other->segments.count > 0 &&
-                   !gm_broker_job_over(other) &&
-                   gm_key_public_equal(&other->segments.second.key, &peer->key)
+    if (other == NULL || other == job || other->segments.count == 0 || gm_broker_job_over(other) ||
+        !gm_key_public_equal(&other->segments.second.key, &peer->key))
+        return NULL;
+    /* The key has nothing to check while its own owner computes that job. */
+    const struct gm_broker_segment *tip = gm_broker_segment_tip(other);
+    return tip == NULL ||
+                   gm_broker_keys_are_independent(broker, other, &tip->lease->key, &peer->key)
                ? other
                : NULL;
 }
@@ -165,7 +169,8 @@ struct lottery {
     const struct gm_broker_job *job;
     /* The same salt gives each key the same random number again. */
     const struct gm_broker_id *salt;
-    const struct gm_key_public *excluded[2];
+    /* No key of the owner of `checked` takes part, and neither does the key `excluded`. */
+    const struct gm_key_public *checked, *excluded;
     /* Only keys past probation take part, and only if they are not on the panel of testers yet. */
     bool for_panel;
     /* If this is set, only keys with a free device for repeating this lease take part. */
@@ -191,8 +196,8 @@ static bool lottery_entrant_get(const void *ctx, size_t index, struct gm_draw_en
     const struct gm_broker_peer *peer = broker->peers[index];
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
     if (peer->house || (worker != NULL && worker->banned) ||
-        gm_key_public_equal(&peer->key, lottery->excluded[0]) ||
-        gm_key_public_equal(&peer->key, lottery->excluded[1]) ||
+        !gm_broker_keys_are_independent(broker, lottery->job, lottery->checked, &peer->key) ||
+        gm_key_public_equal(&peer->key, lottery->excluded) ||
         (lottery->admits != NULL && !lottery->admits(broker, lottery->job, &peer->key)))
         return false;
     out->flops_per_s = best_slot_rate(broker, lottery->job, peer);
@@ -265,11 +270,11 @@ static void choice_note(const struct gm_broker *broker, struct gm_broker_job *jo
 struct gm_key_public gm_broker_checker_draw(const struct gm_broker *broker,
                                             struct gm_broker_job *job,
                                             gm_broker_draw_admits *admits,
-                                            const struct gm_key_public *excluded)
+                                            const struct gm_key_public *checked)
 {
     enum gm_draw_tier tier;
     const struct gm_key_public key = lottery_winner_draw(
-        &(struct lottery){broker, job, &job->id, {excluded, &nobody}, false, NULL, admits}, &tier);
+        &(struct lottery){broker, job, &job->id, checked, &nobody, false, NULL, admits}, &tier);
     if (tier != GM_DRAW_NOBODY)
         choice_note(broker, job, tier);
     return key;
@@ -281,7 +286,7 @@ double gm_broker_checkers_effective_count(const struct gm_broker *broker,
 {
     return gm_draw_effective_count(
         lottery_entrant_get,
-        &(struct lottery){broker, job, &job->id, {&nobody, &nobody}, false, NULL, admits},
+        &(struct lottery){broker, job, &job->id, &nobody, &nobody, false, NULL, admits},
         broker->peer_count);
 }
 
@@ -297,17 +302,17 @@ static struct gm_key_public idle_key_draw(const struct gm_broker *broker,
         return nobody;
     const struct gm_broker_lease *first = segment->lease;
     const struct gm_key_public key = lottery_winner_draw(
-        &(struct lottery){broker, job, &job->id, {&first->key, excluded}, false, first, NULL},
-        &tier);
+        &(struct lottery){broker, job, &job->id, &first->key, excluded, false, first, NULL}, &tier);
     return tier == GM_DRAW_STRUCK ? nobody : key;
 }
 
 /* ---- the job's second key, which repeats all of its steps ---- */
 
-static bool is_run_by_second_key(const struct gm_broker_job *job,
-                                 const struct gm_broker_segment *segment)
+static bool is_for_second_key(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_broker_segment *segment)
 {
-    return gm_key_public_equal(&segment->lease->key, &job->segments.second.key);
+    return gm_broker_keys_are_independent(broker, job, &segment->lease->key,
+                                          &job->segments.second.key);
 }
 
 /* Returns the first segment that waits for the second key, or NULL. */
@@ -316,7 +321,7 @@ static const struct gm_broker_segment *waiting_segment(const struct gm_broker *b
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
-        if (!is_run_by_second_key(job, segment) &&
+        if (is_for_second_key(broker, job, segment) &&
             gm_broker_second_run_wanted(broker, job, segment))
             return segment;
     }
@@ -393,7 +398,7 @@ static void second_key_update(struct gm_broker *broker, struct gm_broker_job *jo
     struct gm_key_public key = idle_key_draw(broker, job, waiting, &second->key);
     if (vacant && gm_broker_is_nobody(&key))
         key = lottery_winner_draw(
-            &(struct lottery){broker, job, &job->id, {&second->key, &nobody}, false, NULL, NULL},
+            &(struct lottery){broker, job, &job->id, &nobody, &second->key, false, NULL, NULL},
             &tier);
     if (gm_broker_is_nobody(&key) || (drawn && tier == GM_DRAW_STRUCK))
         return;
@@ -416,7 +421,7 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
     const bool required = segment->second == GM_BROKER_SECOND_REQUIRED;
     if (required && !gm_broker_unit(job)->chained)
         return gm_broker_pair_second(job, &lease->key);
-    if (required && !is_run_by_second_key(job, segment))
+    if (required && is_for_second_key(broker, job, segment))
         return job->segments.second.key;
     const bool even = required && job->segments.second.choice == GM_SECOND_EVEN;
     const struct gm_key_public idle =
@@ -425,7 +430,7 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
         return idle;
     const struct gm_broker_id *salt = gm_broker_unit(job)->chained ? &job->id : &lease->id;
     const struct gm_key_public key = lottery_winner_draw(
-        &(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}, false, NULL, NULL},
+        &(struct lottery){broker, job, salt, &lease->key, &segment->quitter, false, NULL, NULL},
         NULL);
     const double rate = best_slot_rate(broker, job, gm_broker_peer_find(broker, &key));
     return gm_broker_second_run_mandatory(segment) ||
@@ -476,7 +481,8 @@ bool gm_broker_may_test_nan_claim(const struct gm_broker *broker, const struct g
     const struct gm_broker_segmenting *all = &job->segments;
     if (gm_broker_is_vouched(broker, job, key))
         return true;
-    if (gm_key_public_equal(key, &all->claimant) || has_reproduced_nan(job, key))
+    if (!gm_broker_keys_are_independent(broker, job, key, &all->claimant) ||
+        has_reproduced_nan(job, key))
         return false;
     if (gm_broker_is_established(broker, job, key))
         return gm_key_public_among(key, all->supply.panel, all->supply.panel_count);
@@ -518,8 +524,8 @@ static bool is_nan_confirmed_by_panel(const struct gm_broker *broker,
 void gm_broker_nan_panel_update(const struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_broker_segmenting *all = &job->segments;
-    const struct lottery lottery = {broker, job,  &job->id, {&all->claimant, &nobody},
-                                    true,   NULL, NULL};
+    const struct lottery lottery = {broker,  job,  &job->id, &all->claimant,
+                                    &nobody, true, NULL,     NULL};
     if (!gm_broker_divergence_claimed(job))
         return;
     while (all->supply.panel_count < GM_BROKER_PANEL_KEYS) {

@@ -6,7 +6,7 @@
    stays away, or, under the option "--draw even" for rented cards, is busy with other jobs. A claim
    that a step yields NaN goes to a drawn panel of keys that are past probation.
 
-   No key is drawn to check its own segment, and a second key that the buyer named is never
+   No key is drawn to check its own owner's work, and a second key that the buyer named is never
    replaced. After a restart, draws wait up to eight heartbeats for known keys to return, so that
    connecting first does not win. */
 #ifndef GM_BROKER_DEVICES_SECOND_KEY_H
@@ -28,12 +28,12 @@ void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *j
 /* Says whether a key may enter a draw for the job. */
 typedef bool gm_broker_draw_admits(const struct gm_broker *broker, const struct gm_broker_job *job,
                                    const struct gm_key_public *key);
-/* Draws a checker for the job among the admitted keys other than `excluded`, and notes in the job
-   how it was chosen. Returns zeros if there is none. */
+/* Draws a checker for the job among the admitted keys that are independent of `checked`, and notes
+   in the job how it was chosen. Returns zeros if there is none. */
 struct gm_key_public gm_broker_checker_draw(const struct gm_broker *broker,
                                             struct gm_broker_job *job,
                                             gm_broker_draw_admits *admits,
-                                            const struct gm_key_public *excluded);
+                                            const struct gm_key_public *checked);
 /* Returns how many keys of equal weight the admitted ones are worth in such a draw. */
 double gm_broker_checkers_effective_count(const struct gm_broker *broker,
                                           const struct gm_broker_job *job,

@@ -2,9 +2,12 @@
 
 #include <math.h>
 
+#include "foundations/base/mem.h"
 #include "roles/broker/devices/choice.h"
+#include "roles/broker/devices/uplink.h"
 #include "roles/broker/jobs/job.h"
 #include "roles/broker/jobs/job_end.h"
+#include "roles/broker/state/query.h"
 #include "roles/broker/state/segment/doubt.h"
 #include "roles/broker/state/segment/second_runs.h"
 #include "roles/broker/state/segment/unit.h"
@@ -109,8 +112,30 @@ bool gm_broker_shards_withheld(const struct gm_broker *broker, const struct gm_b
         return false;
     const double own_ms =
         shard_ms(job, gm_broker_slot_rate(broker, job, &request->key, request->slot));
+    /* A trusted worker has the state first, and so would delay every step. */
+    const double steps = request->house ? job->recipe.step_count - job->step : 1;
     return (double)(broker->event->now.mono_ms - job->step_mono_ms) < own_ms &&
-           gm_fit_is_straggler(own_ms, 1, job->segments.supply.provider_shard_ms, shards_left(job));
+           gm_fit_is_straggler(own_ms, steps, job->segments.supply.provider_shard_ms,
+                               steps * shards_left(job));
+}
+
+/* New keys cost nothing, so they lose this right in a job that anybody has held up. No provider has
+   it for longer than a heartbeat of each step. */
+bool gm_broker_precedes_trusted(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                const struct gm_broker_parked *provider,
+                                const struct gm_broker_parked *trusted)
+{
+    const uint64_t flops = gm_u64_max(1, job->sizes.flops[GM_TASK_GRADIENT]);
+    if (broker->event->now.mono_ms - job->step_mono_ms >= broker->config.heartbeat_ms ||
+        ((job->timing.held_up || job->reissued > 0) &&
+         gm_broker_key_is_new(broker, job, &provider->key, flops)))
+        return false;
+    return !gm_mode_is_clearly_faster(
+        shard_ms(job, gm_broker_slot_rate(broker, job, &trusted->key, trusted->slot)),
+        shard_ms(job, gm_broker_slot_rate(broker, job, &provider->key, provider->slot)) +
+            gm_broker_upload_ms(broker, &provider->key, provider->slot,
+                                job->sizes.upload_bytes[GM_TASK_GRADIENT]),
+        job->recipe.step_count - job->step);
 }
 
 bool gm_broker_may_take_over(const struct gm_broker *broker, const struct gm_broker_job *job,

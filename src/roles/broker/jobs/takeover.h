@@ -10,6 +10,11 @@
 bool gm_broker_shards_withheld(const struct gm_broker *broker, const struct gm_broker_job *job,
                                const struct gm_broker_parked *request);
 
+/* Whether a waiting provider gets a shard of the job before the trusted worker does. */
+bool gm_broker_precedes_trusted(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                const struct gm_broker_parked *provider,
+                                const struct gm_broker_parked *trusted);
+
 /* Whether the slot may take this shard from the trusted worker that is computing it. */
 bool gm_broker_may_take_over(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_task *task,

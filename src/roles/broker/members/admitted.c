@@ -65,6 +65,37 @@ enum gm_status gm_broker_admitted_ask(struct gm_broker *broker,
     return refused ? GM_OK : gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
+/* Counts up to two owners. An owner of 0 is new each time, and a vouched key needs no second. */
+struct owners {
+    uint64_t last, count;
+};
+
+static void owner_add(struct owners *owners, uint64_t owner, bool vouched)
+{
+    owners->count += vouched ? 2 : owner == 0 || owner != owners->last;
+    owners->last = owner;
+}
+
+bool gm_broker_admits_one_owner(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const struct gm_broker_roster *roster = &broker->roster;
+    struct owners owners = {};
+    for (size_t i = 0; i < roster->member_count; i++) {
+        const struct gm_broker_member *member = roster->members[i];
+        if (!member->removed && !member->banned && (member->roles & GM_ROLE_WORKER) != 0 &&
+            !gm_broker_is_house(broker, &member->key) &&
+            gm_broker_job_admits(broker, job, &member->key))
+            owner_add(&owners, member->owner, member->vouched);
+    }
+    for (size_t i = 0; i < roster->invitation_count; i++) {
+        const struct gm_broker_invitation *invitation = roster->invitations[i];
+        if (gm_broker_invitation_usable(broker, invitation) &&
+            (invitation->roles & GM_ROLE_WORKER) != 0)
+            owner_add(&owners, gm_broker_invitation_owner(invitation), invitation->vouches);
+    }
+    return roster->closed && owners.count == 1;
+}
+
 static bool is_present(const struct gm_broker *broker, const struct gm_broker_peer *peer)
 {
     for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {

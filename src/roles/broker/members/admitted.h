@@ -16,5 +16,8 @@ enum gm_status gm_broker_admitted_ask(struct gm_broker *broker,
 bool gm_broker_admitted_workers_text(const struct gm_broker *broker,
                                      const struct gm_broker_job *job,
                                      char out[static GM_WIRE_TEXT_MAX]);
+/* Whether the members and the open invitations can bring the job only one owner's workers, none of
+   them vouched for. */
+bool gm_broker_admits_one_owner(const struct gm_broker *broker, const struct gm_broker_job *job);
 
 #endif

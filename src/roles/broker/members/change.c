@@ -65,6 +65,7 @@ static enum gm_status member_action_apply(const struct gm_broker *broker,
         if (member->removed)
             *member = (struct gm_broker_member){.key = member->key,
                                                 .roles = GM_ROLES_ALL,
+                                                .owner = member->owner,
                                                 .joined_unix_ms = broker->event->now.unix_ms,
                                                 .decided_version = member->decided_version};
         return fields_set(broker, set, member, err);

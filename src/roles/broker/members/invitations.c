@@ -146,6 +146,18 @@ static enum gm_status invitation_rights_grant(const struct gm_broker *broker,
                                 member->groups, err);
 }
 
+/* A key that was removed keeps its first owner, so that it cannot leave that owner's other keys. */
+static struct gm_broker_member newcomer_make(const struct gm_key_public *key,
+                                             const struct gm_broker_invitation *invitation,
+                                             const struct gm_broker_member *removed)
+{
+    const bool has_owner = removed != NULL && removed->owner != 0;
+    return (struct gm_broker_member){
+        .key = *key,
+        .owner = has_owner ? removed->owner : gm_broker_invitation_owner(invitation),
+        .decided_version = removed != NULL ? removed->decided_version : 0};
+}
+
 /* A worker that runs as a service redeems its invitation at every start, so an existing member gets
    no error for an outdated one. */
 enum gm_status gm_broker_invitation_redeem(struct gm_broker *broker,
@@ -172,11 +184,7 @@ enum gm_status gm_broker_invitation_redeem(struct gm_broker *broker,
                            gm_roles_name(found->roles), gm_roles_name(redeem->roles));
     if (flaw != NULL || err->status != GM_OK)
         return GM_OK;
-    struct gm_broker_member member = {.key = *key};
-    if (before != NULL)
-        member = *before;
-    else if (record != NULL)
-        member.decided_version = record->decided_version;
+    struct gm_broker_member member = before != NULL ? *before : newcomer_make(key, found, record);
     if (invitation_rights_grant(broker, found, redeem->name, &member, err) != GM_OK ||
         (before != NULL && before->roles == member.roles && before->vouched == member.vouched &&
          strcmp(before->name, member.name) == 0 && strcmp(before->groups, member.groups) == 0))

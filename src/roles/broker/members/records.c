@@ -10,8 +10,8 @@
 #include "roles/broker/state/records/record.h"
 
 /* Members, invitations and the access mode are all stored as {0: version, 1: name, 2: groups, 3:
-   [numbers]}, with 4: true if they vouch. The version comes first, so that two stores can be merged
-   without knowing the rest. */
+   [numbers]}, with 4: true if they vouch, and 5: a member's owner. The version comes first, so that
+   two stores can be merged without knowing the rest. */
 enum { NUMBERS = 9 };
 struct record {
     enum gm_entry_kind kind;
@@ -21,6 +21,7 @@ struct record {
     uint64_t numbers[NUMBERS];
     char name[GM_MEMBER_NAME_SIZE], groups[GM_MEMBER_GROUPS_SIZE];
     bool vouched;
+    uint64_t owner;
 };
 
 static const struct gm_schema_field record_fields[] = {
@@ -29,6 +30,7 @@ static const struct gm_schema_field record_fields[] = {
     GM_SCHEMA_FIELD(struct record, 2, groups, &gm_schema_text),
     GM_SCHEMA_FIELD(struct record, 3, numbers, &gm_schema_uints),
     GM_SCHEMA_FIELD(struct record, 4, vouched, &gm_schema_bool, .optional = true),
+    GM_SCHEMA_FIELD(struct record, 5, owner, &gm_schema_uint, .optional = true),
     GM_SCHEMA_END,
 };
 
@@ -41,11 +43,14 @@ static struct record record_with_names(struct record record, const char *name, c
 
 static struct record member_record(const struct gm_broker_member *m)
 {
-    const struct record record = {GM_ENTRY_MEMBER, m->key.bytes, m->version,
+    const struct record record = {GM_ENTRY_MEMBER,
+                                  m->key.bytes,
+                                  m->version,
                                   .numbers = {m->roles, m->banned, m->removed, m->weight,
                                               m->jobs_max, m->stage_bytes_max, m->requests_per_s,
                                               m->joined_unix_ms, m->decided_version},
-                                  .vouched = m->vouched};
+                                  .vouched = m->vouched,
+                                  .owner = m->owner};
     return record_with_names(record, m->name, m->groups);
 }
 
@@ -218,6 +223,7 @@ static enum gm_status member_load(struct gm_broker *broker, const struct record 
         .banned = n[1] != 0,
         .removed = n[2] != 0,
         .vouched = record->vouched,
+        .owner = record->owner,
         .weight = n[3],
         .jobs_max = n[4],
         .stage_bytes_max = n[5],

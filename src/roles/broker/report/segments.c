@@ -161,7 +161,7 @@ bool gm_broker_second_append(const struct gm_broker *broker, const struct gm_bro
                                        !job->segments.chosen || gm_broker_segment_tip(job) != NULL))
         return false;
     else if (gm_broker_is_nobody(&supply->awaited))
-        (void)snprintf(out + length, room, "; no other key is connected that could repeat it%s",
+        (void)snprintf(out + length, room, "; no other owner is connected that could repeat it%s",
                        job->twins ? ": " GM_TWIN_WAYS_OUT : "");
     else
         (void)snprintf(

@@ -43,15 +43,24 @@ static uint64_t flops_per_s(const struct gm_broker *broker, const struct gm_msg_
     return gm_broker_rate_claimed(broker, &peer->key, slot, profile);
 }
 
-static void row_write(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
-                      const struct gm_broker_job *job, size_t owner, uint32_t number,
-                      uint8_t out[static GM_SUPPLY_ROW_BYTES])
+/* Returns the number of the first peer that may not confirm this one's work. */
+static size_t owner_number(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_broker_peer *peer)
 {
-    const struct gm_broker_peer *peer = broker->peers[owner];
+    size_t at = 0;
+    while (gm_broker_keys_are_independent(broker, job, &peer->key, &broker->peers[at]->key))
+        at++;
+    return at;
+}
+
+static void row_write(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
+                      const struct gm_broker_job *job, const struct gm_broker_peer *peer,
+                      uint32_t number, uint8_t out[static GM_SUPPLY_ROW_BYTES])
+{
     const struct gm_broker_slot *slot = &peer->slots[number];
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
     const uint64_t columns[GM_SUPPLY_COLUMNS] = {
-        [GM_SUPPLY_OWNER] = owner,
+        [GM_SUPPLY_OWNER] = owner_number(broker, job, peer),
         [GM_SUPPLY_TRUSTED] = peer->house,
         [GM_SUPPLY_VOUCHED] = gm_broker_is_vouched(broker, job, &peer->key),
         [GM_SUPPLY_PROFILES] = slot->profiles | (UINT64_C(1) + slot->native)
@@ -91,7 +100,7 @@ static void device_rows_add(const struct gm_broker *broker, const struct gm_msg_
             if (!holds || out->rows.size_bytes / GM_SUPPLY_ROW_BYTES == GM_SUPPLY_ROWS ||
                 (!trusted && peer->slots[slot].memory_bytes < ask->memory_bytes))
                 continue;
-            row_write(broker, ask, job, i, slot, rows + out->rows.size_bytes);
+            row_write(broker, ask, job, peer, slot, rows + out->rows.size_bytes);
             out->rows.size_bytes += GM_SUPPLY_ROW_BYTES;
             rows[ROWS_BYTES + out->group_devices.size_bytes++] =
                 (uint8_t)gm_broker_group_count(broker, peer, slot);

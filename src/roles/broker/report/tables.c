@@ -298,11 +298,13 @@ static void track_record_cells_add(const struct gm_broker *broker,
     const struct gm_broker_escrow *pay = &worker->pay.escrow;
     gm_row_count(row, "proven_flops_per_s", gm_broker_proven_total(broker, worker).flops_per_s);
     gm_row_count(row, "verified_flops", worker->verified_flops);
-    gm_row_count(row, "tasks_done", worker->accepted);
+    gm_row_count(row, "tasks_done", worker->accepted + worker->as_trusted.tasks);
     gm_row_count(row, "tasks_dropped", worker->dropped);
     gm_row_count(row, "accepted_flops",
-                 gm_broker_escrow_held(&worker->escrow) + worker->escrow.released);
-    gm_row_credits(row, "earned", gm_broker_escrow_held(pay) + pay->released);
+                 gm_broker_escrow_held(&worker->escrow) + worker->escrow.released +
+                     worker->as_trusted.flops);
+    gm_row_credits(row, "earned",
+                   gm_broker_escrow_held(pay) + pay->released + worker->as_trusted.nano);
 }
 
 bool gm_broker_key_has_lease(const struct gm_broker *broker, const struct gm_key_public *key,

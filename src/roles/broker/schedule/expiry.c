@@ -25,8 +25,7 @@ enum gm_status gm_broker_lease_expire(struct gm_broker *broker, struct gm_broker
     if (!silent && lease->segment != NULL && lease->segment->roots.size_bytes != 0)
         gm_broker_uplink_note(broker, lease,
                               gm_broker_job_find(broker, &lease->job)->sizes.delivery_bytes, false);
-    if (!silent)
-        GM_TRY(gm_broker_failure_note(broker, lease, GM_BROKER_BLAME_OPEN, why));
+    GM_TRY(gm_broker_failure_note(broker, lease, GM_BROKER_BLAME_OPEN, why));
     if (lease->segment != NULL)
         return gm_broker_segment_void_blamed(broker, lease->segment, why);
     return gm_broker_challenge_is_open(lease) ? gm_broker_silence(broker, lease, why)

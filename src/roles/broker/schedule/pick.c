@@ -79,7 +79,7 @@ static bool replica_fit(const struct gm_broker *broker, const struct gm_broker_j
         return false;
     return worker != NULL && !worker->banned && !gm_broker_is_house(broker, key) &&
            gm_broker_job_admits(broker, job, key) && gm_broker_serves(broker, key) &&
-           !gm_key_public_equal(&task->key, key) &&
+           gm_broker_keys_are_independent(broker, job, &task->key, key) &&
            !gm_broker_key_is_new(broker, job, key, gm_broker_task_flops(job, task->id));
 }
 
@@ -117,7 +117,7 @@ static bool awaits_second_key(const struct gm_broker *broker, const struct gm_br
         house_keeps_up(broker, job, &first->key, first->slot))
         return false;
     return replica_fit(broker, job, task, &task->checker) ||
-           (gm_broker_is_nobody(&task->checker) && job->segments.supply.shard_checker_count > 1);
+           (gm_broker_is_nobody(&task->checker) && job->segments.supply.has_two_checkers);
 }
 
 /* Whether the key gets no shard of a job with twins, because its results pile up unconfirmed, or
@@ -136,7 +136,7 @@ static bool lacks_second_key(const struct gm_broker *broker, const struct gm_bro
             gm_key_public_equal(&job->tasks[i]->key, &request->key))
             return true;
     }
-    return job->segments.supply.shard_checker_count < 2;
+    return !job->segments.supply.has_two_checkers;
 }
 
 /* Nobody is here who may do the replica, or the job has gone on for long: the house does it, as a
@@ -340,6 +340,25 @@ static struct gm_broker_task *job_pick(const struct gm_broker *broker,
     return is_affordable(broker, job, found, urgency, request) ? found : NULL;
 }
 
+/* Whether enough providers are waiting for all of the job's ready gradients. The house is the first
+   to know of a new step, and would otherwise take their work and pay. */
+static bool is_left_to_providers(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_parked *request)
+{
+    size_t ready = 0;
+    if (!request->house || job->recipe.site_count > 0)
+        return false;
+    for (size_t i = 0; i < job->task_count; i++)
+        ready += task_due(broker, job, job->tasks[i], GRADIENT, request);
+    for (size_t i = 0; ready > 0 && i < broker->parked_count; i++) {
+        const struct gm_broker_parked *other = &broker->parked[i];
+        ready -= !other->house && other->hold.until_mono_ms == 0 &&
+                 gm_broker_precedes_trusted(broker, job, other, request) &&
+                 job_pick(broker, job, GRADIENT, other) != NULL;
+    }
+    return ready == 0;
+}
+
 /* The house does it once more for the comparison alone: not where its own result of the task may
    come, or a replay of somebody else's. */
 static bool owed_due(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -429,7 +448,7 @@ static void urgency_pick(const struct gm_broker *broker, enum urgency urgency,
             (urgent != NULL && urgency == GRADIENT && !keeps_pace(broker, job, request)))
             continue;
         struct gm_broker_task *task = job_pick(broker, job, urgency, request);
-        if (task != NULL) {
+        if (task != NULL && !(urgency == GRADIENT && is_left_to_providers(broker, job, request))) {
             *out = (struct gm_broker_offer){.job = job, .task = task, .role = role_of(urgency)};
             best = claim;
         }

@@ -56,10 +56,21 @@ static bool second_warns(const struct gm_broker *broker, const struct gm_broker_
 static bool twin_warns(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
 {
     (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                   "only one key can run this job, and each step needs two, so it %s: %s",
+                   "only one owner can run this job, and each step needs two, so it %s: %s",
                    job->segments.chosen ? "waits" : "is left to the trusted workers",
                    GM_TWIN_WAYS_OUT);
     return !gm_broker_is_nobody(&job->segments.supply.lone);
+}
+
+/* A buyer submits before renting cards, so this must not depend on who is connected. */
+static bool invitation_warns(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             char out[static GM_WIRE_TEXT_MAX])
+{
+    (void)snprintf(out, GM_WIRE_TEXT_MAX,
+                   "this broker has invited only one owner's workers, and each step needs two "
+                   "owners: " GM_TWIN_WAYS_OUT);
+    return job->twins && job->segments.second.choice != GM_SECOND_NAMED &&
+           !job->segments.supply.replayable && gm_broker_admits_one_owner(broker, job);
 }
 
 /* A step keeps the state that it reads until the one that it writes is whole. */
@@ -85,7 +96,8 @@ static enum gm_status submitted_reply(struct gm_broker *broker, struct gm_broker
     memcpy(reply.submitted.job, job->id.bytes, GM_ID_BYTES);
     if (job->state == GM_JOB_RUNNING && !job->broken &&
         (disk_warns(broker, job, warning) || gm_broker_choice_warns(broker, job, warning) ||
-         twin_warns(job, warning) || second_warns(broker, job, warning)))
+         twin_warns(job, warning) || invitation_warns(broker, job, warning) ||
+         second_warns(broker, job, warning)))
         GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(warning), &reply.submitted.warning));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }

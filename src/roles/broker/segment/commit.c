@@ -413,17 +413,23 @@ static bool may_upload_partial_state(const struct gm_broker_job *job,
            !run->finish && !run->diverged && gm_broker_segment_done(run) < run->plan.count;
 }
 
-/* Notes that a trusted worker is paid for an incomplete replay, so that its next one is free. This
-   cannot wait for the payment, since the next replay can be leased once this one is attested. */
-static void partial_replay_mark_paid(const struct gm_broker *broker,
-                                     const struct gm_broker_segment *run)
+/* Keeps the buyer from paying twice for steps of a trusted worker's incomplete replay. If the
+   broker has called that worker away from a twin's run, which any key may have to repeat, the run
+   is free. Otherwise the worker's next one is. This cannot wait for the payment, since the next
+   replay can be leased once this one is attested. */
+static void partial_replay_waive(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *run)
 {
     struct gm_broker_segment *first = gm_broker_segment_find(broker, &run->checks);
-    if (first == NULL || !gm_broker_is_house(broker, &run->lease->key) ||
+    if (run->plan.purpose != GM_SEGMENT_REPLAY || !gm_broker_is_house(broker, &run->lease->key) ||
         gm_broker_segment_done(run) == run->plan.count)
         return;
-    first->part_paid = true;
-    gm_broker_mark_set(&first->lease->mark);
+    if (gm_recipe_has_twins(&job->recipe) && run->finish && !run->contradicted) {
+        run->lease->price = 0;
+    } else if (first != NULL) {
+        first->part_paid = true;
+        gm_broker_mark_set(&first->lease->mark);
+    }
 }
 
 enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_broker_segment *segment,
@@ -448,7 +454,7 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     lease->upload_mono_ms = broker->event->now.mono_ms;
     segment->diverged = diverged;
     segment->sent_bytes = 0;
-    partial_replay_mark_paid(broker, segment);
+    partial_replay_waive(broker, job, segment);
     segment->hands_over =
         may_upload_partial_state(job, segment) &&
         attest->roots.size_bytes == (size_t)job->recipe.state_count * GM_ROOT_BYTES;

@@ -184,6 +184,12 @@ static bool is_left_to_trusted(const struct gm_broker *broker, const struct gm_b
     return left;
 }
 
+static bool has_no_twin(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        const struct gm_key_public *key)
+{
+    return !gm_broker_keys_are_independent(broker, job, &job->segments.supply.lone, key);
+}
+
 /* Whether the slot may take the job's next segment, regardless of any better slots that are
    waiting. */
 static bool slot_may_take_segment(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -196,7 +202,7 @@ static bool slot_may_take_segment(const struct gm_broker *broker, const struct g
     const bool claimed = gm_broker_divergence_claimed(job);
     if (!gm_broker_segment_fits(broker, job, request) ||
         (claimed ? !gm_broker_may_test_nan_claim(broker, job, &request->key)
-                 : gm_key_public_equal(&request->key, &all->supply.lone)))
+                 : has_no_twin(broker, job, &request->key)))
         return false;
     if (claimed ? !gm_broker_slot_keeps_up(broker, job, request)
                 : gm_broker_disk_is_taken(broker, job, request))
@@ -451,7 +457,7 @@ static bool diloco_task_offer(const struct gm_broker *broker, struct gm_broker_j
 {
     const struct gm_broker_task *task = gm_broker_diloco_pick(broker, job, request, replicas);
     if (task == NULL || gm_broker_disk_is_taken(broker, job, request) ||
-        gm_key_public_equal(&request->key, &job->segments.supply.lone))
+        has_no_twin(broker, job, &request->key))
         return false;
     *out = (struct gm_broker_segment_offer){.job = job,
                                             .plan = gm_broker_diloco_plan(job, task->id),

@@ -74,8 +74,8 @@ static enum gm_status steps_confirm(struct gm_broker *broker, struct gm_broker_j
     const uint32_t first = (uint32_t)gm_u64_max(segment->plan.first, second->plan.first);
     const struct gm_key_public *key = &second->lease->key;
     for (uint32_t step = first; step < end; step++) {
-        /* A key cannot confirm its own step, which this may have become in a recheck. */
-        if (gm_broker_step_computed_by(job, step, key))
+        /* A recheck may have made this a step of the second run's owner. */
+        if (!gm_broker_may_confirm_step(broker, job, step, key))
             continue;
         if (gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step)) {
             job->segments.replayed++;

@@ -12,6 +12,7 @@
 #include "roles/broker/state/segment/second_runs.h"
 #include "roles/broker/state/segment/unit.h"
 #include "roles/broker/state/table.h"
+#include "roles/broker/state/trust.h"
 #include "verification/rules/fit.h"
 #include "verification/rules/group.h"
 #include "verification/rules/length.h"
@@ -35,7 +36,7 @@ static bool may_check(const struct gm_broker *broker, const struct gm_broker_job
                       const struct gm_broker_segment *segment,
                       const struct gm_broker_parked *request)
 {
-    if (gm_key_public_equal(&request->key, &segment->lease->key) ||
+    if (!gm_broker_keys_are_independent(broker, job, &request->key, &segment->lease->key) ||
         (!request->house && !gm_key_public_equal(&request->key, &segment->checker)) ||
         !gm_broker_segment_fits(broker, job, request) ||
         !gm_broker_slot_keeps_up(broker, job, request))

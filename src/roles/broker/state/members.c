@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "foundations/base/mem.h"
 #include "roles/broker/state/list.h"
 #include "roles/broker/state/segment/second_runs.h"
 #include "roles/broker/state/table.h"
@@ -33,6 +34,20 @@ struct gm_broker_member *gm_broker_member_find(const struct gm_broker *broker,
 {
     struct gm_broker_member *member = gm_broker_member_record(broker, key);
     return member != NULL && !member->removed ? member : NULL;
+}
+
+uint64_t gm_broker_invitation_owner(const struct gm_broker_invitation *invitation)
+{
+    return gm_load_u64(invitation->id.bytes) | 1;
+}
+
+bool gm_broker_keys_share_owner(const struct gm_broker *broker, const struct gm_key_public *a,
+                                const struct gm_key_public *b)
+{
+    const struct gm_broker_member *one = gm_broker_member_record(broker, a);
+    const struct gm_broker_member *other =
+        one != NULL && one->owner != 0 ? gm_broker_member_record(broker, b) : NULL;
+    return other != NULL ? one->owner == other->owner : gm_key_public_equal(a, b);
 }
 
 struct gm_bytes gm_names_from_text(const char *text)

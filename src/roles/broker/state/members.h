@@ -21,6 +21,8 @@ struct gm_broker_member {
     bool banned;
     bool removed;
     bool vouched; /* The operator vouches for the key's results (trust.h). */
+    /* The owner of the key's first invitation, or 0 if the key is an owner by itself. */
+    uint64_t owner;
     /* The operator's settings for this key, where 0 means the broker's default. */
     uint64_t weight; /* The key's weight in fair-share scheduling. */
     uint64_t jobs_max, stage_bytes_max, requests_per_s;
@@ -41,6 +43,12 @@ struct gm_broker_invitation {
     bool vouches; /* The operator vouches for each key that redeems it. */
     uint64_t version, first_version;
 };
+
+/* An invitation stands for one owner. Its number is never 0. */
+uint64_t gm_broker_invitation_owner(const struct gm_broker_invitation *invitation);
+/* Whether the keys are equal, or have joined by the same invitation. */
+bool gm_broker_keys_share_owner(const struct gm_broker *broker, const struct gm_key_public *a,
+                                const struct gm_key_public *b);
 
 /* NULL if the key has no record, or was removed. */
 struct gm_broker_member *gm_broker_member_find(const struct gm_broker *broker,

@@ -33,6 +33,23 @@ bool gm_broker_needs_twin(const struct gm_broker *broker, const struct gm_broker
            !gm_broker_is_vouched(broker, job, key);
 }
 
+bool gm_broker_keys_are_independent(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                    const struct gm_key_public *a, const struct gm_key_public *b)
+{
+    return !gm_broker_keys_share_owner(broker, a, b) ||
+           (!gm_key_public_equal(a, b) &&
+            (gm_broker_is_vouched(broker, job, a) || gm_broker_is_vouched(broker, job, b)));
+}
+
+void gm_broker_owners_add(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          struct gm_broker_owners *owners, const struct gm_key_public *key)
+{
+    if (owners->count == 0)
+        *owners = (struct gm_broker_owners){*key, 1};
+    else if (owners->count == 1)
+        owners->count += gm_broker_keys_are_independent(broker, job, &owners->first, key);
+}
+
 bool gm_broker_run_is_vouched(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_broker_segment *segment)
 {

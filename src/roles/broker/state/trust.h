@@ -13,6 +13,17 @@ bool gm_broker_is_vouched(const struct gm_broker *broker, const struct gm_broker
 /* Whether a second key has to repeat all that this key computes for the job. */
 bool gm_broker_needs_twin(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_key_public *key);
+/* Whether one of the keys may confirm the other's work: they have different owners, or are two keys
+   of which one is vouched for. */
+bool gm_broker_keys_are_independent(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                    const struct gm_key_public *a, const struct gm_key_public *b);
+/* Counts independent keys, but only up to two. It begins as zeros. */
+struct gm_broker_owners {
+    struct gm_key_public first;
+    uint32_t count;
+};
+void gm_broker_owners_add(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          struct gm_broker_owners *owners, const struct gm_key_public *key);
 /* Whether the segment's steps stand on its worker's word. */
 bool gm_broker_run_is_vouched(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_broker_segment *segment);

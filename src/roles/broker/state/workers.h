@@ -45,6 +45,10 @@ struct gm_broker_worker {
     double weight_flops;
     uint64_t weight_day;
     uint64_t faults; /* Unanswered audits whose result a trusted worker then found wrong. */
+    /* What the key has done as a trusted worker, and what buyers have paid the operator for it. */
+    struct gm_broker_trusted_work {
+        uint64_t tasks, flops, nano;
+    } as_trusted;
     struct gm_broker_escrow escrow;
     struct gm_broker_pay pay;
     struct gm_broker_stake stake;
@@ -70,6 +74,8 @@ struct gm_broker_worker {
 };
 
 enum { GM_BROKER_DEVICE_NAME_SIZE = 64, GM_BROKER_VERSION_SIZE = 32, GM_BROKER_CACHED_JOBS = 4 };
+
+enum { GM_BROKER_FAILED_JOBS = 8 };
 
 /* One device of a peer. */
 struct gm_broker_slot {
@@ -120,9 +126,9 @@ struct gm_broker_slot {
     struct gm_broker_failures {
         /* The failures in a row, and how many of them the device must have caused. */
         uint32_t count, device_count;
-        struct gm_broker_id job; /* The job at which the device last failed. */
-        int64_t since_mono_ms;   /* When the first of the failed leases was granted. */
-        uint64_t until_mono_ms;  /* When the back-off ends. */
+        struct gm_broker_id jobs[GM_BROKER_FAILED_JOBS]; /* These had the latest failures. */
+        int64_t since_mono_ms;  /* When the first of the failed leases was granted. */
+        uint64_t until_mono_ms; /* When the back-off ends. */
         char why[GM_BROKER_REASON_SIZE];
     } failures; /* The back-off for a device that keeps failing (devices/failures.h). */
     struct gm_broker_cached {

@@ -7,7 +7,7 @@
 enum { GM_ENTRY_KEY_MAX = 96, GM_ENTRY_VALUE_MAX = 4 << 20 };
 
 /* The version of the entries, which migrate.h brings every store to. It is always odd. */
-enum { GM_STORE_VERSION = 21 };
+enum { GM_STORE_VERSION = 23 };
 
 /* Numbers are stable: they are in stored records. */
 enum gm_entry_kind {

@@ -438,6 +438,9 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
            .kept = worker_has_names, GM_SCHEMA_LIST(struct gm_broker_worker, proven, proven_count)),
     WORKER(28, payout_trial.named_unix_ms, UINT, .optional = true),
     WORKER(29, payout_trial.named_count, UINT, .optional = true),
+    WORKER(30, as_trusted.tasks, UINT, .optional = true),
+    WORKER(31, as_trusted.flops, UINT, .optional = true),
+    WORKER(32, as_trusted.nano, UINT, .optional = true),
     GM_SCHEMA_END,
 };
 

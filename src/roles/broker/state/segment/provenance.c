@@ -10,6 +10,7 @@
 #include "roles/broker/state/segment/second_runs.h"
 #include "roles/broker/state/segment/unit.h"
 #include "roles/broker/state/table.h"
+#include "roles/broker/state/trust.h"
 
 enum { STEPS = GM_BROKER_PROVENANCE_STEPS };
 
@@ -426,6 +427,20 @@ bool gm_broker_step_computed_by(const struct gm_broker_job *job, uint32_t step,
             return (author->computed & step_bit_mask(step)) != 0;
     }
     return false;
+}
+
+bool gm_broker_may_confirm_step(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                uint32_t step, const struct gm_key_public *key)
+{
+    int found;
+    const size_t at = block_index(job, step, &found);
+    for (size_t i = 0; found && i < job->provenance[at]->author_count; i++) {
+        const struct gm_broker_author *author = &job->provenance[at]->authors[i];
+        if ((author->computed & step_bit_mask(step)) != 0 &&
+            !gm_broker_keys_are_independent(broker, job, &author->key, key))
+            return false;
+    }
+    return true;
 }
 
 /* ---- storage ---- */

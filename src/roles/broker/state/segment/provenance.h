@@ -74,6 +74,9 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
 /* Returns whether the recorded step used a result of this key. */
 bool gm_broker_step_computed_by(const struct gm_broker_job *job, uint32_t step,
                                 const struct gm_key_public *key);
+/* Returns whether the key is independent of all that have computed the recorded step. */
+bool gm_broker_may_confirm_step(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                uint32_t step, const struct gm_key_public *key);
 /* Returns the Merkle root of the state after the step, or zeros if it is unknown. */
 struct gm_hash gm_broker_provenance_root(const struct gm_broker_job *job, uint32_t step);
 bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,

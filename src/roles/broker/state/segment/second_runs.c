@@ -77,17 +77,18 @@ struct gm_broker_overlap gm_broker_runs_compare(const struct gm_broker_segment *
 }
 
 /* A DiLoCo replica that lost a race does not count, since its worker was not drawn at random. Any
-   worker may confirm a segment that the job's drawn checker itself has run. */
+   other owner may confirm a segment that the owner of the job's drawn checker has run. */
 bool gm_broker_second_run_is_eligible(const struct gm_broker *broker,
                                       const struct gm_broker_job *job,
                                       const struct gm_broker_segment *segment,
                                       const struct gm_broker_segment *second)
 {
     const struct gm_key_public *key = &second->lease->key, *drawn = &job->segments.second.key;
-    return !second->demoted &&
+    const struct gm_key_public *first = &segment->lease->key;
+    return !second->demoted && gm_broker_keys_are_independent(broker, job, first, key) &&
            (gm_broker_id_equal(&second->checks, &segment->lease->id) ||
             gm_broker_is_house(broker, key) || gm_key_public_equal(key, drawn) ||
-            gm_key_public_equal(&segment->lease->key, drawn));
+            !gm_broker_keys_are_independent(broker, job, first, drawn));
 }
 
 bool gm_broker_may_confirm(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -177,7 +178,8 @@ bool gm_broker_requester_replays_step(const struct gm_broker *broker,
     const struct gm_broker_segment *twin = gm_broker_twin_at(job, step);
     if (step == job->step && gm_broker_divergence_claimed(job))
         return false; /* The second worker may be the only honest one, so it may refute a NaN. */
-    return twin != NULL && gm_key_public_equal(&twin->lease->key, &request->key) &&
+    return twin != NULL &&
+           !gm_broker_keys_are_independent(broker, job, &twin->lease->key, &request->key) &&
            !gm_broker_is_vouched(broker, job, &request->key);
 }
 

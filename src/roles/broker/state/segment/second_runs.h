@@ -48,8 +48,8 @@ bool gm_broker_second_run_wanted(const struct gm_broker *broker, const struct gm
                                  const struct gm_broker_segment *segment);
 /* Returns a simultaneous second run (twin) that has yet to be compared at this step, or NULL. */
 const struct gm_broker_segment *gm_broker_twin_at(const struct gm_broker_job *job, uint32_t step);
-/* Returns whether the requesting worker runs the twin, or simultaneous second run, of this step,
-   and so cannot also be its first worker. A vouched key can. */
+/* Returns whether the requesting worker's owner runs the twin, or simultaneous second run, of this
+   step, so that it cannot be the first worker. A vouched key can. */
 bool gm_broker_requester_replays_step(const struct gm_broker *broker,
                                       const struct gm_broker_job *job,
                                       const struct gm_broker_parked *request, uint32_t step);

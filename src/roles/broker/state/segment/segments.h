@@ -292,10 +292,9 @@ struct gm_broker_segmenting {
         /* The worker whose second run the job needs next, or zeros. */
         struct gm_key_public awaited;
         bool lacks_second; /* The job needs a second run, but the worker chosen for it is absent. */
-        /* This many keys other than trusted workers could run the job, and this many of them could
-           repeat a shard. */
-        uint32_t key_count, shard_checker_count;
-        /* The job's only such key gets no work, since nobody could repeat it. Otherwise zeros. */
+        bool has_two_checkers; /* Two independent providers could repeat a shard. */
+        /* A key of the only owner who could run the job. Its keys get no work, since nobody could
+           repeat it. Otherwise zeros. */
         struct gm_key_public lone;
         /* The flops per second of the fastest trusted device, or -1 if there is none. */
         double trusted_rate;
