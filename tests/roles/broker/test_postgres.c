@@ -244,10 +244,10 @@ Test(postgres, the_version_rises_with_the_migration_and_shows_partitions)
     cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 7);
     cr_assert_eq(gm_store_apply(store, &migrated, 1, &err), GM_OK, "%s", err.text);
     gm_store_close(store);
-    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 21);
+    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 23);
     cr_assert_eq(gm_store_postgres_open(url, 1, false, &store, &err), GM_OK, "%s", err.text);
     gm_store_close(store);
-    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 22);
+    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 24);
     (void)sql_number_query(url, "UPDATE gradmill_broker SET version = 8");
     cr_assert_eq(gm_store_postgres_open(url, 0, false, &store, &err), GM_UNSUPPORTED);
     cr_assert_not_null(strstr(err.text, "--desks"), "%s", err.text);
@@ -255,7 +255,7 @@ Test(postgres, the_version_rises_with_the_migration_and_shows_partitions)
     cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 8);
     cr_assert_eq(gm_store_apply(store, &migrated, 1, &err), GM_OK, "%s", err.text);
     gm_store_close(store);
-    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 22);
+    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 24);
 }
 
 Test(postgres, what_cannot_be_used_is_named)

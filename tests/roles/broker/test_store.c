@@ -102,7 +102,7 @@ Test(store, files_of_others_and_of_the_future_are_refused)
     cr_assert_not_null(strstr(err.text, "newer"), "%s", err.text);
     header_write(place.path, 60, 1);
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, &err), GM_INVALID);
-    cr_assert_not_null(strstr(err.text, "version 1, expected 3 to 21"), "%s", err.text);
+    cr_assert_not_null(strstr(err.text, "version 1, expected 3 to 23"), "%s", err.text);
     header_write(place.path, 60, GM_STORE_VERSION);
     header_write(place.path, 68, 7);
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, &err), GM_INVALID);
@@ -140,7 +140,7 @@ static void migration_check(unsigned version)
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
     cr_assert_eq(gm_store_apply(store, &entry, 1, NULL), GM_OK);
     gm_store_close(store);
-    cr_assert_eq(header_read(place.path, 60), 21);
+    cr_assert_eq(header_read(place.path, 60), 23);
 
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
     store_expect(store, "1:a=one ");
