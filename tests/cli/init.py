@@ -366,6 +366,12 @@ def test_a_job_that_fits_a_tiny_memory_gets_its_estimate():
     assert result["dry_run"]["fits"] and result["seconds"] > 0
 
 
+def test_a_new_job_has_the_latest_version_and_keeps_its_base_quantized_under_fast():
+    init(save("a.jsonl", tiny.CHATS), "profile=fast/1", "model.quantize=nf4")
+    assert "stored as nf4" in " ".join(run("train", "new.json", "--dry-run"))
+    assert tiny.read("new.json")["version"] == 4
+
+
 def test_a_plan_writes_neither_tokens_nor_epochs():
     # One tokenized epoch would take over 3 MB.
     save("many.jsonl", [chat(400) for _ in range(1000)])

@@ -168,7 +168,7 @@ def test_what_cannot_be_packed_says_so_and_runs():
         assert "are not packed" in plan(setting)[1] and train(setting)[0]["step"] == 1
     assert "are not packed" not in plan("data.kind=bytes")[1] and train("data.kind=bytes")[0]["step"] == 1
     assert "has no padding" in plan("data.kind=bytes", "data.packing=true")[1]
-    assert "version" in run("train", "job.json", "--dry-run", "--set", "version=4", code=3)[1]
+    assert "version" in run("train", "job.json", "--dry-run", "--set", "version=5", code=3)[1]
 
 
 def test_the_remedy_for_too_little_memory_is_true():
@@ -219,7 +219,7 @@ def test_init_chooses_by_the_records():
     for rows, objective in ((prompts, "grpo"), (CHATS[:9], "sft"), (PAIRS, "dpo")):
         tiny.job(rows, "jobs/my [1].jsonl")
         result = init("base", "jobs/my [1].jsonl")
-        assert (result["job"]["version"], result["job"]["objective"]) == (3, objective)
+        assert (result["job"]["version"], result["job"]["objective"]) == (4, objective)
         assert list(result["choices"]) == ["objective", "adapter", "precision"]
     tiny.job(prompts)
     assert "for Python's train" in run("init", "base", "data.jsonl", "--out", "grpo.json")[0]

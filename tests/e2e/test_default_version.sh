@@ -39,6 +39,9 @@ third=$(submitted --id third --wait $fast --set version=3) || fail "no job of ve
 [ "$(submitted --id third $fast)" = "$third" ] || fail "--id does not reach its job of version 3"
 
 rm -r cache
+# shellcheck disable=SC2086
+ask verify "$third" --job job.json $fast >said.txt 2>&1 || fail "--job does not match the job of version 3: $(cat said.txt)"
+! grep 'earlier release' said.txt || fail "a job of version 3 is said to have misread its files"
 ask fetch "$old" --out fetched --job job.json >/dev/null || fail "--job does not match the old job"
 "$gradmill" verify fetched --base base --data data.jsonl --replay all >/dev/null || fail "the old job does not replay"
 [ "$(ask status --json | grep -c '"job":')" = 3 ] || fail "a job was booked twice"

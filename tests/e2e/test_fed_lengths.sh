@@ -24,7 +24,7 @@ holds() { awk "BEGIN { exit !($1) }"; }
 "$gradmill" generate "$dir/model" --prompts "$dir/prompts.jsonl" --answers 4 --tokens 200 >"$dir/local.jsonl" 2>/dev/null ||
     fail "no local answers"
 cat >"$dir/generate.json" <<END
-{"version": 3, "name": "answers", "model": {"base": "model"}, "data": {"kind": "text", "path": "prompts.jsonl"},
+{"name": "answers", "model": {"base": "model"}, "data": {"kind": "text", "path": "prompts.jsonl"},
  "objective": {"name": "generate", "answers": 4, "tokens": 200}, "train": {"batch": 12}}
 END
 

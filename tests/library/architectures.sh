@@ -22,7 +22,7 @@ expect() {
     shift 2
     "$cmake" -S . -B "$work/build" -G Ninja -U 'GM_*' -DSKBUILD=2 -DSKBUILD_SCRIPTS_DIR=bin -DSKBUILD_DATA_DIR=data \
         -DGM_TESTS=OFF "$@" >"$work/log" 2>&1 || { cat "$work/log"; fail "CMake failed for GPUs of \"$gpus\""; }
-    told=$(grep -o 'code=[a-z]*_[0-9a]*' "$work/build/build.ninja" | sed 's/code=//' | paste -sd ' ' -)
+    told=$(grep -o 'code=[a-z]*_[0-9a]*' "$work/build/build.ninja" | sed 's/code=//' | awk '!seen[$0]++' | paste -sd ' ' -)
     # shellcheck disable=SC2254 # a pattern
     case $told in
         $wanted) ;;

@@ -42,9 +42,9 @@ grep -q 'exception specification is incompatible' "$work/log" || fail "the stand
 # Run the build's real rule on just one file of kernels, since all of them take minutes.
 "$cmake" -S . -B "$work/build" -G Ninja -DGM_TESTS=OFF -DGM_CUDA=ON -DGM_NVCC="$nvcc" -DGM_CUDA_ARCHITECTURES=89 \
     -DGM_CUDA_PTX=OFF >"$work/log" 2>&1 || fail "$(cat "$work/log")"
-echo '#include "kernels/optimizer.cl"' >"$work/build/src/backends/cuda/kernels.cu"
-"$cmake" --build "$work/build" --target gm_cuda_fatbin >"$work/log" 2>&1 || fail "$(cat "$work/log")"
-[ -s "$work/build/src/backends/cuda/kernels.fatbin" ] || fail "the build has made no kernels"
+echo '#include "kernels/optimizer.cl"' >"$work/build/src/backends/cuda/portable.cu"
+"$cmake" --build "$work/build" --target src/backends/cuda/portable.fatbin >"$work/log" 2>&1 || fail "$(cat "$work/log")"
+[ -s "$work/build/src/backends/cuda/portable.fatbin" ] || fail "the build has made no kernels"
 
 # For each failure that the build cannot work around, it must give the right advice.
 glibc_declare 1 "$new"

@@ -310,8 +310,9 @@ static void ready_print(const struct up *up)
         "rented or other people's machines of one owner, whose steps another owner repeats");
     worker_line_print(up, "vouched_worker",
                       "machines of your own, for which you vouch, so keep this line from others");
-    worker_line_print(up, "second_worker",
-                      "machines of a second owner, who must not see the first line");
+    (void)printf("\nA second owner, who must not see the first line, runs it with (until %s):\n",
+                 invitation_expiry(up, "second_worker", expiry));
+    gm_plain_print(stdout, "  GRADMILL_JOIN='%s'\n", invitation_text(up, "second_worker", "line"));
     (void)puts("Each further owner gets a line from: gradmill invite --role worker --uses 100\n"
                "Add --label NAME to tell them apart in gradmill status. A PC that somebody uses,\n"
                "also with Windows, takes a line so: gradmill service install --join \"LINE\"");

@@ -16,6 +16,7 @@
 #include "training/data/split_survey.h"
 #include "training/model/adapter.h"
 #include "training/model/job/job_base.h"
+#include "training/model/job/job_traits.h"
 #include "training/model/pretrained.h"
 #include "training/trainer/compose/compose_data.h"
 #include "training/trainer/result/model_card.h"
@@ -500,8 +501,8 @@ static enum gm_status data_choose(struct gm_draft *draft, const char *base, cons
     struct gm_survey survey = {.kind = GM_SURVEY_SAMPLES};
     GM_TRY(job_and_current_folders_find(draft->path, &places, err));
     draft->choices = json_object();
-    draft->job =
-        json_pack("{s:i, s:o, s:{}, s:{}}", "version", 3, "name", name_json(data), "model", "data");
+    draft->job = json_pack("{s:I, s:o, s:{}, s:{}}", "version", (json_int_t)gm_job_version_latest,
+                           "name", name_json(data), "model", "data");
     GM_TRY(base_model_set(draft, &places, base, err));
     GM_TRY(training_path_set(draft, &places, data, splits, err));
     GM_TRY(options_apply(draft, err));

@@ -171,6 +171,9 @@ static enum gm_status earlier_source_match(struct gm_call *call, struct gm_job_s
 {
     bool fed = false;
     const enum gm_status status = source_recipe_check(call, &source, recipe, origin, &fed, err);
+    /* A job that has passed its checks differs only by the version that was the default. */
+    if (status == GM_OK && !source.rules.allows_all)
+        return GM_OK;
     /* If the recipe differs, retry the way the earliest releases read the files. For a GRPO or
        generation job, they differed only in its prompts and answers. */
     source.uncorrected_prompts = fed;

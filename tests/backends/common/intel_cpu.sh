@@ -19,4 +19,4 @@ done
 "$1" selftest --device opencl --profile tensor24/2
 said=$("$1" selftest --device opencl --level gpu --profile int8/1)
 echo "$said"
-! echo "$said" | grep -q 'without its dot products'
+! echo "$said" | grep -q 'its dot products failed'

@@ -74,14 +74,19 @@ Test(cuda_int8, volta_has_none_for_it)
     expect_int8_method_chosen("70", "", GM_INT8_DOTS, NULL);
 }
 
-Test(cuda_int8, a_wrong_kernel_costs_the_tensor_cores_and_is_named)
+Test(cuda_int8, a_wrong_kernel_is_named_and_leaves_the_tensor_cores)
 {
-    expect_int8_method_chosen("75", "gm_k_tensor_thin", GM_INT8_DOTS,
-                              "int8/1: without its tensor cores");
+    expect_int8_method_chosen("75", "gm_k_tensor_thin", GM_INT8_MMA, "gm_k_tensor_thin failed");
+}
+
+Test(cuda_int8, wrong_matmuls_cost_the_tensor_cores)
+{
+    expect_int8_method_chosen("75", "gm_k_tensor_int8_*", GM_INT8_DOTS,
+                              "int8/1: its tensor cores failed");
 }
 
 Test(cuda_int8, wrong_dot_products_leave_f32)
 {
     expect_int8_method_chosen("70", "gm_k_int8_matmul_dots", GM_INT8_FLOATS,
-                              "without its dot products");
+                              "its dot products failed");
 }

@@ -241,7 +241,7 @@ static void expect_alone_dropped(enum gm_kernel faulty, enum gm_profile profile,
     for (enum gm_kernel kernel = 0; kernel < GM_KERNEL_ALL_COUNT; kernel++)
         cr_assert_eq(device->tuning->failed.has[kernel], kernel == faulty, "%s", device->reason);
     (void)snprintf(said, sizeof said,
-                   "%s: without %s, which failed the start-up test: different bits",
+                   "full speed under %s: %s failed the start-up test: different bits",
                    gm_profile_name(profile), gm_kernel_name(faulty));
     cr_assert(strstr(device->reason, said) == device->reason, "%s", device->reason);
     cr_assert_not_null(strstr(device->reason, "seed"), "%s", device->reason);

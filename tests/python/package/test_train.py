@@ -198,7 +198,7 @@ def test_generation(base, cli):
 
 def test_init_writes_a_job_that_trains_as_its_keywords(base, chats, caplog):
     written = gradmill.init(base, chats, steps=2, name="7")
-    assert written["job"]["version"] == 3 and written["seconds"] > 0
+    assert written["job"]["version"] == 4 and written["seconds"] > 0
     same = {"base": base, "data": chats, "adapter": {}, "steps": 2}
     run = gradmill.train(out="keywords", **same)
     assert gradmill.train(written["path"], out="file").params == run.params
@@ -208,4 +208,4 @@ def test_init_writes_a_job_that_trains_as_its_keywords(base, chats, caplog):
     assert not caplog.records
     gradmill.dry_run(**same, version=1)
     (warning,) = caplog.records
-    assert warning.levelname == "WARNING" and "version=3" in warning.message
+    assert warning.levelname == "WARNING" and "version=4" in warning.message

@@ -357,7 +357,7 @@ def test_a_stored_job_without_a_version_has_version_1(tmp_path, trained):
         own.rewind(job, "running")
         folder = own.folder / "jobs" / job.id
         settings = json.loads((folder / "job.json").read_text())
-        assert settings.pop("version") == 3
+        assert settings.pop("version") == 4
         (folder / "job.json").write_text(json.dumps(settings))
         latest = (folder / "model/adapter_model.safetensors").read_bytes()
         shutil.rmtree(folder / "model")
@@ -366,4 +366,4 @@ def test_a_stored_job_without_a_version_has_version_1(tmp_path, trained):
         weights = (folder / "model/adapter_model.safetensors").read_bytes()
         assert weights == trained("version=1") != latest
         child = own.wait(own.create(model=done.fine_tuned_model, steps=1, hyperparameters={}))
-        assert json.loads((own.folder / "jobs" / child.id / "job.json").read_text())["version"] == 3
+        assert json.loads((own.folder / "jobs" / child.id / "job.json").read_text())["version"] == 4

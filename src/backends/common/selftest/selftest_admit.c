@@ -97,7 +97,7 @@ static enum gm_status culprits_drop(const struct admission *a, struct gm_error *
         const enum gm_status found = admit_until_failure(a, &at, err);
         if (found == GM_OK || found == GM_UNAVAILABLE || !has_matmul(a))
             return found == GM_OK ? status : found;
-        gm_device_reason_add(a->device, "%s: without %s, which failed the start-up test: %s%s",
+        gm_device_reason_add(a->device, "full speed under %s: %s failed the start-up test: %s%s",
                              gm_profile_name(a->matmuls->profile), gm_kernel_name(at),
                              found == GM_UNTRUSTED ? "different bits in " : "", err->text);
         status = all_check(a, err);

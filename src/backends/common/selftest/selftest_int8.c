@@ -217,7 +217,7 @@ enum gm_status gm_selftest_int8_apply(struct gm_device *device, struct gm_error 
             return gm_error_set(err, status, "the start-up test cannot be run: %s", fault.text);
         if (status == GM_OK)
             break;
-        gm_device_reason_add(device, "%s: without its %s, which failed the start-up test: %s%s",
+        gm_device_reason_add(device, "full speed under %s: its %s failed the start-up test: %s%s",
                              gm_profile_name(GM_PROFILE_INT8),
                              device->int8 == GM_INT8_MMA ? "tensor cores" : "dot products",
                              status == GM_UNTRUSTED ? "different bits in " : "", fault.text);

@@ -422,7 +422,7 @@ static void quantization_describe(const struct gm_composed *composed, const stru
             quantized || base->params[i].experts > 0 || gm_adapter_fits(base, &base->params[i]);
         size_bytes += gm_tensor_size_bytes(&base->params[i].desc);
     }
-    if (gm_profile_is_exact(composed->recipe.profile))
+    if (gm_job_keeps_types(composed->job))
         say(to, "quantized base: %u of %u linear layers stored as %s, %.1f MB in all", stored,
             linear, name, (double)size_bytes / 1e6);
     else

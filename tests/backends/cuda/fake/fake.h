@@ -14,7 +14,8 @@
    - GM_FAKE_CUDA_CAPABILITY: what it can, 90 for 9.0
    - GM_FAKE_CUDA_TENSOR_BITS_OFF: its tensor cores keep so many bits fewer than they should
    - GM_FAKE_CUDA_WGMMA_BITS_OFF: the same of wgmma alone
-   - GM_FAKE_CUDA_WRONG: the kernel of this name, "gm_k_rope", writes other bits than it should
+   - GM_FAKE_CUDA_WRONG: the kernel of this name, "gm_k_rope", writes other bits than it should;
+     "gm_k_rope*" stands for all names that begin so
    - GM_FAKE_CUDA_IDLE: kernels do nothing, which takes no time
    - GM_FAKE_CUDA_OCCUPIED: bytes of a device that others use
    - GM_FAKE_CUDA_SPILLS: as under WSL2, it gives more memory than it has, which ends the test

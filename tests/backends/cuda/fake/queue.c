@@ -74,7 +74,9 @@ static void kernel_run(int device, const struct fake_op *op)
     }
     if (fake.sticky[device] != 0 || fake.idle)
         return;
-    if (fake.wrong != NULL && strcmp(fake.wrong, op->kernel->name) == 0)
+    if (fake.wrong != NULL &&
+        strncmp(fake.wrong, op->kernel->name,
+                strcspn(fake.wrong, "*") + (strchr(fake.wrong, '*') == NULL)) == 0)
         wrong_run(device, op, params);
     else
         fake_kernel_run(op->kernel, params, op->grid, op->block, op->shared_bytes);
