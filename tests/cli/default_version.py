@@ -13,7 +13,7 @@ import tiny_chat as tiny
 from tiny_chat import said
 
 STORED = Path(__file__).resolve().parents[1] / "stored"
-LATEST = 3
+LATEST = 4
 REPLAY = ("--base", "base", "--data", "data.jsonl", "--replay", "all")
 GENERATE = ("generate", "base", "--prompts", "prompts.jsonl", "--tokens", "4")
 

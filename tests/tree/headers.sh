@@ -17,6 +17,7 @@ for header in $(find src kernels -name '*.h' ! -name '*_text.h' ! -path 'kernels
     ! -path 'src/foundations/base/os/windows/*' ! -path 'kernels/vector/*' ! -path 'src/backends/cuda/kernels/*mma.h' \
     ! -path src/backends/cuda/kernels/bf16.h ! -path 'src/backends/cuda/kernels/*_tile.h' \
     ! -path src/backends/cuda/kernels/tensor_operand.h ! -path src/backends/cuda/kernels/tensor_codes.h \
+    ! -path src/backends/cuda/kernels/table.h ! -path src/backends/cuda/kernels/tensor_matmul.h \
     ! -path src/backends/cuda/kernels/tensor_stage.h ! -path src/backends/cuda/kernels/tensor_product_end.h | sort); do
     echo "#include \"${header#src/}\"" >"$unit/alone.c"
     echo 'extern int gm_alone;' >>"$unit/alone.c"

@@ -157,7 +157,8 @@ static void expect_selftests_pass(const char *capability, enum gm_profile native
     for (enum gm_kernel kernel = GM_KERNEL_TENSOR_FIRST; kernel < GM_KERNEL_TENSOR_END; kernel++) {
         const unsigned only = gm_kernel_row(kernel)->only;
         cr_expect_eq(cuda_counter(gm_kernel_name(kernel)) > before[kernel],
-                     only == 0 || only == (unsigned)atoi(capability), "%s", gm_kernel_name(kernel));
+                     only == 0 || only == strtoul(capability, NULL, 10), "%s",
+                     gm_kernel_name(kernel));
     }
     device->ops->close(device);
 }

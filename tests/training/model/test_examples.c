@@ -46,7 +46,7 @@ static struct gm_job *next_job(const char **text)
                               (struct gm_bytes){(const uint8_t *)start, (size_t)(*text - start)},
                               &job, &err),
                  GM_OK, "%s", err.text);
-    cr_assert_eq(job->version, 3);
+    cr_assert_eq(job->version, 4);
     return job;
 }
 
