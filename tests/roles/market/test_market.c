@@ -372,7 +372,7 @@ Test(market, slots_share_a_key_and_nothing_else)
     uint64_t losses = 0;
     uint64_t kills = 0;
     gm_lab_init(&lab, &usual);
-    for (uint64_t seed = 1; seed <= gm_sim_seeds(10); seed++) {
+    for (uint64_t seed = 1; gm_sim_seed_due(seed, 10, losses, 10); seed++) {
         struct gm_sim_options options = gm_sim_stormy(&lab, 1, seed);
         options.slot_count = 2 + seed % 3;
         options.worker_count = 2 + seed % 2;
