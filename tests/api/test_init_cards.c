@@ -22,3 +22,16 @@ Test(init_cards, take_bf16_where_it_is_faster_for_all_together)
     target = target_of(list, 2);
     cr_assert(target.native == GM_PROFILE_EXACT && target.card_count == 4);
 }
+
+Test(init_cards, take_only_a_profile_that_a_pair_of_twins_has)
+{
+    struct gm_init_card list[] = {{.flops_per_s = 9e13, .native = GM_PROFILE_TENSOR25, .owner = 1},
+                                  {.flops_per_s = 3e13, .native = GM_PROFILE_TENSOR24, .owner = 2},
+                                  {.flops_per_s = 3e13, .native = GM_PROFILE_TENSOR24, .owner = 2}};
+    cr_assert_eq(target_of(list, 1).native, GM_PROFILE_TENSOR25);
+    cr_assert_eq(target_of(list, 3).native, GM_PROFILE_EXACT);
+    list[2].owner = 3;
+    cr_assert_eq(target_of(list, 3).native, GM_PROFILE_TENSOR24);
+    list[0].vouched = true;
+    cr_assert_eq(target_of(list, 3).native, GM_PROFILE_TENSOR25);
+}

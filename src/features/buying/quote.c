@@ -13,7 +13,7 @@
 #include "roles/client/consent.h"
 #include "training/job/cost.h"
 
-enum { NOTES_MAX = 15 };
+enum { NOTES_MAX = 17 };
 
 /* Sentences that accompany a quote, with caveats that its numbers do not show. */
 struct notes {
@@ -22,6 +22,29 @@ struct notes {
 };
 #define NOTE(notes, ...)                                                                           \
     (void)snprintf((notes)->at[(notes)->count++], GM_WIRE_TEXT_MAX, __VA_ARGS__)
+
+static void left_out_notes_add(const struct gm_market_quote *quoted, struct notes *notes)
+{
+    char sizes[2][GM_TEXT_SIZE_CHARS];
+    if (quoted->native_cards != NULL && quoted->emulating_count > 0)
+        NOTE(notes,
+             "%llu GPU%s left out, because the job's profile needs %s. --set allow=emulation lets "
+             "others emulate it slowly.",
+             (unsigned long long)quoted->emulating_count,
+             quoted->emulating_count == 1 ? " is" : "s are", quoted->native_cards);
+    if (quoted->leaving_count > 0)
+        NOTE(notes, "%llu device%s left out for a time limit that comes before the job's end.",
+             (unsigned long long)quoted->leaving_count,
+             quoted->leaving_count == 1 ? " is" : "s are");
+    if (quoted->small_disk_count > 0)
+        NOTE(notes,
+             "%llu device%s left out for lack of disk (--disk): the job's data needs %s, and "
+             "with its base %s.",
+             (unsigned long long)quoted->small_disk_count,
+             quoted->small_disk_count == 1 ? " is" : "s are",
+             gm_text_from_size(sizes[0], quoted->data_bytes),
+             gm_text_from_size(sizes[1], quoted->data_bytes + quoted->base_bytes));
+}
 
 static void device_notes_add(const struct gm_market_quote *quoted, struct notes *notes)
 {
@@ -69,14 +92,7 @@ static void device_notes_add(const struct gm_market_quote *quoted, struct notes 
         NOTE(notes, "The broker does not know the speed of all its devices yet.");
     if (gm_market_quote_replicate_note(quoted) != NULL)
         NOTE(notes, "%s", gm_market_quote_replicate_note(quoted));
-    if (quoted->small_disk_count > 0)
-        NOTE(notes,
-             "%llu device%s left out for lack of disk (--disk): the job's data needs %s, and "
-             "with its base %s.",
-             (unsigned long long)quoted->small_disk_count,
-             quoted->small_disk_count == 1 ? " is" : "s are",
-             gm_text_from_size(sizes[0], quoted->data_bytes),
-             gm_text_from_size(sizes[1], quoted->data_bytes + quoted->base_bytes));
+    left_out_notes_add(quoted, notes);
     if (quote->device_count < quote->rounds.replicas && quote->rounds.slow_count > 0)
         NOTE(notes,
              "%u more device%s could run a replica, but would be too slow beside the fastest.",

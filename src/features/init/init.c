@@ -181,6 +181,8 @@ static enum gm_status broker_devices_fetch(struct gm_market *market,
             .flops_per_s = (double)row_u64_at_column(row, GM_SUPPLY_FLOPS_PER_S),
             .native = native < GM_PROFILE_END ? (enum gm_profile)native : GM_PROFILE_EXACT,
             .group_count = i < groups.size_bytes ? groups.data[i] : 1,
+            .owner = row_u64_at_column(row, GM_SUPPLY_OWNER),
+            .vouched = row_u64_at_column(row, GM_SUPPLY_VOUCHED) != 0,
             .trusted = row_u64_at_column(row, GM_SUPPLY_TRUSTED) != 0};
         memory_bytes |= list[i].memory_bytes;
     }
@@ -239,8 +241,9 @@ static size_t cards_list(const struct gm_host_devices *hosts, size_t host_count,
             continue;
         memory_bytes = gm_u64_min(memory_bytes, host->memory_bytes);
         host_bytes = gm_u64_min(host_bytes, gm_host_pinned_bytes(host));
-        out[count++] =
-            (struct gm_init_card){.native = host->native, .group_count = host->gpu_count};
+        out[count++] = (struct gm_init_card){.native = host->native,
+                                             .group_count = host->gpu_count,
+                                             .owner = (uint64_t)(host - hosts)};
     }
     for (size_t i = 0; i < count; i++) {
         out[i].memory_bytes = memory_bytes;

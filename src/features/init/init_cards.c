@@ -1,5 +1,7 @@
 #include "features/init/init_cards.h"
 
+#include <math.h>
+
 #include "foundations/base/mem.h"
 #include "verification/rules/fit.h"
 
@@ -26,10 +28,32 @@ static double native_speed_total(const struct gm_init_cards *cards, enum gm_prof
     return speed;
 }
 
+/* Whether the cards of this profile can finish a job with twins. */
+static bool has_pair(const struct gm_init_cards *cards, enum gm_profile profile)
+{
+    const struct gm_init_card *first = NULL;
+    for (const struct gm_init_card *card = cards->list; card < cards->list + cards->count; card++) {
+        if (!is_native(card, profile) || (card->trusted && profile == GM_PROFILE_EXACT))
+            continue;
+        if (card->vouched || (first != NULL && card->owner != first->owner))
+            return true;
+        first = card;
+    }
+    return false;
+}
+
+/* Without a pair under any profile, more cards must come anyway, and probably of the same kind. */
+static double usable_speed_total(const struct gm_init_cards *cards, enum gm_profile profile)
+{
+    return has_pair(cards, profile) || !has_pair(cards, GM_PROFILE_EXACT)
+               ? native_speed_total(cards, profile)
+               : 0;
+}
+
 static enum gm_profile commonest_bf16(const struct gm_init_cards *cards)
 {
-    return native_speed_total(cards, GM_PROFILE_TENSOR25) >
-                   native_speed_total(cards, GM_PROFILE_TENSOR24)
+    return usable_speed_total(cards, GM_PROFILE_TENSOR25) >
+                   usable_speed_total(cards, GM_PROFILE_TENSOR24)
                ? GM_PROFILE_TENSOR25
                : GM_PROFILE_TENSOR24;
 }
@@ -37,7 +61,7 @@ static enum gm_profile commonest_bf16(const struct gm_init_cards *cards)
 static enum gm_profile profile_choose(const struct gm_init_cards *cards)
 {
     const enum gm_profile bf16 = commonest_bf16(cards);
-    return TENSOR_CORE_GAIN * native_speed_total(cards, bf16) >
+    return TENSOR_CORE_GAIN * usable_speed_total(cards, bf16) >
                    native_speed_total(cards, GM_PROFILE_EXACT)
                ? bf16
                : GM_PROFILE_EXACT;
@@ -70,7 +94,8 @@ static enum gm_status cards_fit_check(const void *ctx, const struct gm_composed 
    share a bf16 profile. */
 static double int8_gain_of(const struct gm_init_cards *cards)
 {
-    const double bf16 = native_speed_total(cards, commonest_bf16(cards));
+    const double bf16 = fmax(native_speed_total(cards, GM_PROFILE_TENSOR24),
+                             native_speed_total(cards, GM_PROFILE_TENSOR25));
     const double all = native_speed_total(cards, GM_PROFILE_EXACT);
     if (bf16 == 0 || all <= 1.5 * bf16)
         return 0;

@@ -10,7 +10,8 @@ struct gm_init_card {
     double flops_per_s;     /* The f32 speed, or 0 if it is unknown. */
     enum gm_profile native; /* The numerics profile of its tensor cores, as in struct gm_device. */
     uint32_t group_count;   /* The number of equal GPUs in its machine, including this one. */
-    bool trusted;
+    uint64_t owner;         /* Cards with the same number cannot be twins. */
+    bool trusted, vouched;
 };
 
 struct gm_init_cards {

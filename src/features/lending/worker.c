@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "features/call/time_limit.h"
 #include "features/call/version.h"
 #include "features/lending/calls.h"
 #include "features/lending/folder.h"
@@ -70,6 +71,9 @@ static enum gm_status config_make(gradmill_worker *worker, struct gm_error *err)
 {
     uint64_t slot_first;
     GM_TRY(gm_args_u64(&worker->args, "--slot", 0, GM_SLOTS_MAX - 1, &slot_first, err));
+    struct gm_time_limit limit;
+    GM_TRY(
+        gm_time_limit_read(&worker->args, gm_clock_monotonic_ms(), gm_clock_unix_s(), &limit, err));
     uint8_t machine[sizeof(uint64_t)];
     gm_random_fill(machine, sizeof machine);
     worker->config = (struct gm_runner_config){
@@ -82,6 +86,7 @@ static enum gm_status config_make(gradmill_worker *worker, struct gm_error *err)
         .version = GM_VERSION,
         .build = worker->build,
         .label = gm_args_value(&worker->args, "--label"),
+        .end_ms = limit.end_ms,
         .machine = gm_load_u64(machine) | 1,
         .hub = {.endpoint = gm_args_value(&worker->args, "--hub"), .proxy = worker->keys.proxy},
         .segments = !gm_args_has(&worker->args, "--no-segments"),

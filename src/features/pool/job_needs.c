@@ -117,6 +117,8 @@ static enum gm_status needs_estimate_from_recipe(const struct gm_composed *compo
     struct gm_host_need *host = &out->host;
     *out = (struct gm_job_needs){.has_twins = gm_composed_has_twins(composed),
                                  .has_adapter = composed->model->base != NULL,
+                                 .native = gm_composed_is_native_only(composed) ? recipe->profile
+                                                                                : GM_PROFILE_EXACT,
                                  .is_fed = recipe->fed != GM_FED_NOTHING,
                                  .only_answers = recipe->fed == GM_FED_PROMPTS,
                                  .save_every = recipe->save_every};

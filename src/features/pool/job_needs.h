@@ -11,6 +11,7 @@
 struct gm_job_needs {
     struct gm_host_need host;
     bool has_twins, has_adapter;
+    enum gm_profile native; /* A host's GPUs need tensor cores for this, unless it is exact. */
     /* In a sweep, this names the job and its subfolder. Otherwise it is empty. */
     char name[GM_HOST_WORD_CHARS + 1];
     /* The base model has to be downloaded first. Only its download size is known then, and none of

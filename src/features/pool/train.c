@@ -208,16 +208,35 @@ static bool jobs_fit(const struct gm_run_needs *needs, const struct gm_host_devi
     return true;
 }
 
-/* Fails if the job fits the memory of too few hosts. Without this check, the broker would leave the
-   whole job to this machine's CPU. */
-static enum gm_status memory_check(const struct run *run, struct gm_error *err)
+/* Returns the profile of a job that these devices would have to emulate, or the exact one. */
+static enum gm_profile emulated_profile(const struct gm_run_needs *needs,
+                                        const struct gm_host_devices *devices)
+{
+    for (const struct gm_job_needs *job = needs->jobs; job < needs->jobs + needs->count; job++) {
+        if (devices->gpu_count > 0 && job->native != GM_PROFILE_EXACT &&
+            job->native != devices->native)
+            return job->native;
+    }
+    return GM_PROFILE_EXACT;
+}
+
+/* Fails if too few hosts have the memory and the tensor cores for the job. Without this check, the
+   broker would leave the whole job to this machine's CPU. */
+static enum gm_status devices_check(const struct run *run, struct gm_error *err)
 {
     char size[GM_TEXT_SIZE_CHARS];
     const char *name;
     size_t fitting = 0, index = 0;
+    bool emulates = false;
     for (size_t at = 0; (name = gm_args_next(&run->call->args, "--ssh", &at)) != NULL; index++) {
         const struct gm_host_devices *devices = gm_hosts_devices(run->pool.hosts, index);
-        if (jobs_fit(&run->needs, devices))
+        const enum gm_profile emulated = emulated_profile(&run->needs, devices);
+        emulates |= emulated != GM_PROFILE_EXACT;
+        if (emulated != GM_PROFILE_EXACT)
+            gm_call_log(run->call, GM_LOG_WARN,
+                        "%s: its %s would emulate %s, which takes --set allow=emulation", name,
+                        devices->name, gm_profile_name(emulated));
+        else if (jobs_fit(&run->needs, devices))
             fitting += host_is_vouched(run, index) ? run->hosts_needed : 1;
         else
             gm_call_log(run->call, GM_LOG_WARN, "%s: %s job does not fit the %s of its %s", name,
@@ -227,8 +246,9 @@ static enum gm_status memory_check(const struct run *run, struct gm_error *err)
     return fitting >= run->hosts_needed
                ? GM_OK
                : gm_error_set(err, GM_LIMIT,
-                              "too few hosts have the memory for this job; gradmill init --ssh "
-                              "writes one that fits");
+                              "too few hosts have the %s for this job; gradmill init --ssh "
+                              "writes one that fits",
+                              emulates ? "cards" : "memory");
 }
 
 /* Downloads the base model to this machine. The hosts download it at the same time, so neither
@@ -245,7 +265,7 @@ static enum gm_status base_model_pull(struct run *run, const struct gm_job_needs
     GM_TRY(gm_run_needs_find(run->call, run->job_path, &run->needs, err));
     GM_TRY(gm_run_needs_disks_check(&run->needs, run->folder, err));
     GM_TRY(gm_hosts_disks_check(run->pool.hosts, &gm_run_needs_largest(&run->needs)->host, err));
-    return memory_check(run, err);
+    return devices_check(run, err);
 }
 
 static enum gm_status hosts_prepare(struct run *run, struct gm_error *err)
@@ -265,7 +285,7 @@ static enum gm_status hosts_prepare(struct run *run, struct gm_error *err)
         GM_TRY(confirmation_check(run, err));
     GM_TRY(gm_hosts_check(pool->hosts, pool->processes.line, err));
     GM_TRY(gm_run_needs_disks_check(&run->needs, run->is_quote ? planned : pool->pool.folder, err));
-    GM_TRY(memory_check(run, err));
+    GM_TRY(devices_check(run, err));
     GM_TRY(gm_hosts_serve(pool->hosts, run->hosts_needed, pool->context, err));
     for (size_t i = 0; i < run->needs.count; i++) {
         if (run->needs.jobs[i].lacks_base)

@@ -333,9 +333,11 @@ static enum gm_status train_prepare(struct gm_training *train, struct gm_error *
     if (gm_args_has(train->args, "--merge") && train->composed.model->base == NULL)
         return gm_error_set(err, GM_USAGE, "--merge: the job trains no adapter");
     GM_TRY(gm_train_devices_open(&train->devices, train->call, &train->composed, err));
-    /* A run that is resumed or replayed has passed this check before. */
-    if (train->replay == NULL && (train->replaces || !gm_path_exists(train->dir.checkpoint)))
+    /* A run that is resumed or replayed has passed these checks before. */
+    if (train->replay == NULL && (train->replaces || !gm_path_exists(train->dir.checkpoint))) {
+        GM_TRY(gm_train_devices_emulation_check(&train->devices, &train->composed, err));
         GM_TRY(gm_exported_precision_check(&train->composed, NULL, err));
+    }
     gm_dry_run_events_send(train->call, &train->composed, first);
     if (!first->memory.fits)
         return gm_local_refuse_too_large(job_path, &train->composed, first->device, &first->memory,

@@ -4,6 +4,7 @@
 
 #include "backends/common/share.h"
 #include "features/device_choice/gpu_choice.h"
+#include "foundations/base/input/checks.h"
 #include "foundations/base/text.h"
 
 static void device_role_log(struct gm_call *call, const struct gm_placed *placed,
@@ -175,5 +176,26 @@ enum gm_status gm_train_devices_place(struct gm_train_devices *devices, struct g
                     "the job must fit one device, and --memory and "
                     "--host-memory are divided among all %u",
                     placement->count);
+    return GM_OK;
+}
+
+enum gm_status gm_train_devices_emulation_check(const struct gm_train_devices *devices,
+                                                const struct gm_composed *composed,
+                                                struct gm_error *err)
+{
+    const struct gm_placement *placement = &devices->placement;
+    for (uint32_t i = 0; gm_composed_is_native_only(composed) && i < placement->used_count; i++) {
+        struct gm_device *device = placement->devices[i].device;
+        struct gm_device_info info;
+        device->ops->info(device, &info);
+        if (gm_device_is_processor(&info) || device->native == composed->recipe.profile)
+            continue;
+        (void)gm_error_set(err, GM_INVALID,
+                           "%s would emulate %s, which takes 25 to 60 times as long as f32: "
+                           "\"profile\": \"%s\" is fast there",
+                           info.name, gm_profile_name(composed->recipe.profile),
+                           gm_profile_name(device->native));
+        return gm_check_refuse(GM_CHECK_EMULATION, err);
+    }
     return GM_OK;
 }

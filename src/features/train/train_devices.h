@@ -20,5 +20,9 @@ enum gm_status gm_train_devices_open(struct gm_train_devices *devices, struct gm
 enum gm_status gm_train_devices_place(struct gm_train_devices *devices, struct gm_call *call,
                                       const struct gm_composed *composed,
                                       struct gm_error *err) GM_MUST_USE;
+/* Refuses a large job if one of its GPUs would emulate its profile. */
+enum gm_status gm_train_devices_emulation_check(const struct gm_train_devices *devices,
+                                                const struct gm_composed *composed,
+                                                struct gm_error *err) GM_MUST_USE;
 
 #endif

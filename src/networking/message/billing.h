@@ -37,11 +37,12 @@ struct gm_msg_supply_ask {
     uint8_t program[GM_ROOT_BYTES];
     struct gm_bytes workers; /* This list restricts the workers, as in SUBMIT. */
     uint64_t disk_bytes; /* Devices whose worker has less disk space are counted, but not listed. */
+    uint64_t native_only; /* With 1, so are GPUs that would emulate the profile. */
 };
 /* Each row of a SUPPLY message describes one device. It holds these columns as little-endian 64-bit
    numbers, followed by the set of supported operations as in LEASE_ASK. */
 enum gm_supply_column {
-    GM_SUPPLY_OWNER, /* All devices of one worker key have the same number here. */
+    GM_SUPPLY_OWNER, /* Devices that may not confirm each other's work have the same number. */
     GM_SUPPLY_TRUSTED,
     /* The low bits are the supported profiles. The bits from GM_SUPPLY_NATIVE_SHIFT up hold 1 +
        HELLO's `native`, or 0 if that is not stated. */
@@ -54,7 +55,8 @@ enum gm_supply_column {
     /* The upload rate is 0 if it was not measured, and UINT64_MAX for a fast link. */
     GM_SUPPLY_UP_BYTES_PER_S,
     GM_SUPPLY_VERIFIED_FLOPS,
-    GM_SUPPLY_VOUCHED, /* The operator vouches for the key. */
+    GM_SUPPLY_VOUCHED,  /* The operator vouches for the key. */
+    GM_SUPPLY_STAYS_MS, /* The worker exits after this time, unless it is 0. */
     GM_SUPPLY_COLUMNS,
 };
 enum { GM_SUPPLY_ROW_BYTES = 8 * GM_SUPPLY_COLUMNS + GM_OPERATIONS_BYTES, GM_SUPPLY_ROWS = 256 };
@@ -66,7 +68,8 @@ struct gm_msg_supply {
     /* Jobs run in multi-step segments where that is faster (0), always (1) or never (2). */
     uint64_t segments;
     uint64_t segment_ms;
-    uint64_t small_disk_count;
+    uint64_t small_disk_count, emulating_count;
+    uint64_t draws_evenly; /* With 1, all keys may compute the shards of a job with twins. */
     uint64_t jobs_running;
     uint64_t device_count; /* This counts all devices that are connected and admitted. */
     /* There is one row for each device, trusted ones first, for as many as fit. */

@@ -49,6 +49,7 @@ static const struct gm_field hello_fields[] = {TEXT(hello, software),
                                                ID(hello, instance),
                                                TEXT(hello, version),
                                                TEXT(hello, label),
+                                               U64(hello, stays_ms),
                                                END};
 static const struct gm_field hello_ok_fields[] = {U64(hello_ok, house), U64(hello_ok, heartbeat_ms),
                                                   U64(hello_ok, unix_ms),
@@ -157,6 +158,9 @@ static const struct gm_field submit_fields[] = {
     U64(submit, real_ppm),
     UP_TO(submit, twins, 1),
     UP_TO(submit, members_only, 1),
+    UP_TO(submit, native_only, 1),
+    UP_TO(submit, allows_new_keys, 1),
+    U64(submit, pairs),
     END};
 static const struct gm_field submitted_fields[] = {ID(submitted, job), TEXT(submitted, warning),
                                                    END};
@@ -299,9 +303,13 @@ static const struct gm_field terms_fields[] = {U64(terms, price),
                                                TEXT(terms, version_url),
                                                END};
 static const struct gm_field supply_ask_fields[] = {
-    U64(supply_ask, profile),    U64(supply_ask, memory_bytes),
-    ROOT(supply_ask, program),   BYTES(supply_ask, workers, GM_ADMITTED_BYTES_MAX),
-    U64(supply_ask, disk_bytes), END};
+    U64(supply_ask, profile),
+    U64(supply_ask, memory_bytes),
+    ROOT(supply_ask, program),
+    BYTES(supply_ask, workers, GM_ADMITTED_BYTES_MAX),
+    U64(supply_ask, disk_bytes),
+    UP_TO(supply_ask, native_only, 1),
+    END};
 static const struct gm_field supply_fields[] = {
     UP_TO(supply, price_moves, 1),
     U64(supply, replay_first),
@@ -314,6 +322,8 @@ static const struct gm_field supply_fields[] = {
     LIST(supply, rows, GM_SUPPLY_ROW_BYTES, GM_SUPPLY_ROWS *GM_SUPPLY_ROW_BYTES),
     U64(supply, small_disk_count),
     BYTES(supply, group_devices, GM_SUPPLY_ROWS),
+    U64(supply, emulating_count),
+    UP_TO(supply, draws_evenly, 1),
     END};
 static const struct gm_field credit_fields[] = {ID(credit, request),
                                                 KEY(credit, key),

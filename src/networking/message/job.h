@@ -37,6 +37,10 @@ struct gm_msg_submit {
     /* 1: The buyer has not agreed that any worker may read the data, so only members get the job,
        even if the broker has been opened since the buyer asked for its terms. */
     uint64_t members_only;
+    /* 1: No GPU may emulate the job's profile. With `allows_new_keys`, the job also goes to new
+       keys where only those claim the right cards. */
+    uint64_t native_only, allows_new_keys;
+    uint64_t pairs; /* At most this many pairs of twins compute shards. 0 means the default. */
 };
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];

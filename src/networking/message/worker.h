@@ -44,6 +44,7 @@ struct gm_msg_hello {
     uint8_t instance[GM_ID_BYTES];
     struct gm_bytes version; /* This is the worker's version, for display. */
     struct gm_bytes label;   /* Only the operator sees this label of the worker. */
+    uint64_t stays_ms;       /* The worker exits after this time, unless it is 0. */
 };
 struct gm_msg_hello_ok {
     uint64_t house; /* This is 1 if the broker treats this key as a trusted worker. */

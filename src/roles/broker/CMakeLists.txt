@@ -4,7 +4,7 @@ gm_library(NAME gm_broker FOLDER roles/broker
     billing/anonymous.c billing/model_pay.c billing/origin.c
     billing/stake.c billing/budget.c billing/credits.c billing/history.c billing/income.c billing/ledger.c
     billing/pay.c billing/payout.c billing/price.c billing/request.c billing/settle.c billing/terms.c
-    devices/base_allowance.c devices/choice.c devices/clones.c devices/fit.c devices/groups.c devices/pairs.c devices/rate.c devices/second_key.c
+    devices/base_allowance.c devices/choice.c devices/clones.c devices/cores.c devices/first_key.c devices/fit.c devices/groups.c devices/pairs.c devices/rate.c devices/second_key.c
     devices/attendance.c devices/disk_turns.c devices/failures.c devices/machines.c devices/siblings.c devices/sites.c devices/uplink.c
     jobs/access.c jobs/ban.c jobs/blob_grants.c jobs/capacity_task.c jobs/checkpoints.c jobs/job.c jobs/job_end.c
     jobs/job_open.c jobs/kept_results.c jobs/lease.c jobs/loss_curve.c jobs/recheck.c jobs/segment_end.c
@@ -26,7 +26,7 @@ gm_library(NAME gm_broker FOLDER roles/broker
     state/checks/alarm.c state/drift.c state/checks/invariant.c
     state/records/codec.c state/mark.c state/records/record.c state/records/schemas.c
     state/segment/disputes.c state/segment/doubt.c state/segment/feeds.c state/segment/provenance.c
-    state/segment/second_runs.c state/segment/segments.c state/segment/unit.c
+    state/segment/second_runs.c state/segment/segments.c state/segment/unit.c state/segment/witness.c
     state/segment/assurance.c state/segment/dispute_records.c state/segment/phase.c state/segment/segment_store.c
     verify/audit.c verify/compare.c verify/policy.c verify/prove.c verify/prove_again.c verify/redo.c
     verify/result.c verify/straggler.c

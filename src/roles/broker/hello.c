@@ -74,6 +74,9 @@ enum gm_status gm_broker_hello(struct gm_broker *broker, const struct gm_msg_hel
         .memory_bytes = hello->memory_bytes,
         .profiles = hello->profiles,
         .native = hello->native,
+        .exits_mono_ms = hello->stays_ms == 0
+                             ? 0
+                             : gm_u64_saturating_add(broker->event->now.mono_ms, hello->stays_ms),
     };
     memcpy(slot->device, hello->device, GM_ID_BYTES);
     memcpy(slot->instance, hello->instance, GM_ID_BYTES);

@@ -61,7 +61,7 @@ struct gm_estimate_device {
     uint64_t owner;
     bool trusted, vouched;
     uint64_t profiles, memory_bytes, host_bytes, segment_bytes, price_min;
-    uint64_t flops_per_s, up_bytes_per_s, verified_flops;
+    uint64_t flops_per_s, up_bytes_per_s, verified_flops, stays_ms;
     /* The devices that can share one segment, this one included; 0 means 1. */
     uint32_t group_devices;
     struct gm_op_set operations;
@@ -72,6 +72,9 @@ struct gm_estimate_market {
     uint64_t replay_first, audit_full_every, replica_ppm;
     enum gm_segments_policy segments;
     uint64_t segment_ms;
+    /* Only this many owners without a voucher compute the shards of a job with twins. 0 means all.
+     */
+    uint64_t seat_count;
     size_t device_count;
     struct gm_estimate_device devices[GM_SUPPLY_ROWS];
 };

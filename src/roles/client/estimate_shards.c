@@ -75,6 +75,25 @@ static void trusted_stragglers_remove(const struct view *view,
     }
 }
 
+/* Removes the owners from the team for whom a job with twins has no seat. Any are as likely to be
+   drawn as the first. */
+static void unseated_owners_remove(const struct view *view, struct team *team)
+{
+    const struct gm_estimate_device *devices = view->market->devices;
+    uint64_t seated = 0;
+    if (view->market->seat_count == 0 || !gm_recipe_has_twins(&view->job->recipe))
+        return;
+    for (size_t i = 0; i < view->market->device_count; i++) {
+        size_t first = 0;
+        if (!team->has[i] || is_vouched(&devices[i]))
+            continue;
+        while (!team->has[first] || devices[first].owner != devices[i].owner)
+            first++;
+        team->has[i] = first < i || seated++ < view->market->seat_count;
+        team->providers -= !team->has[i];
+    }
+}
+
 /* Chooses the devices that compute shards, leaving out providers whose results would come too late.
    If shards outnumber devices, a provider takes a second one, whose upload waits for the first. */
 static struct team shard_devices_choose(const struct view *view, bool with_providers)
@@ -91,6 +110,7 @@ static struct team shard_devices_choose(const struct view *view, bool with_provi
              shard_duration_s(view, device) + uploads * result_upload_s(view, device) < late_s);
         team.providers += team.has[i] && !device->trusted;
     }
+    unseated_owners_remove(view, &team);
     for (size_t i = 0; i < count; i++) {
         if (team.has[i] && !view->market->devices[i].trusted)
             trusted_stragglers_remove(view, &view->market->devices[i], &team);

@@ -7,6 +7,8 @@
 #include "networking/message/assurance.h"
 #include "training/job/best.h"
 #include "training/trainer/compose/compose_prompts.h"
+#include "verification/rules/draw.h"
+#include "verification/rules/fit.h"
 
 static void currency_name_set(struct gm_market *market, struct gm_bytes name)
 {
@@ -139,7 +141,8 @@ static struct gm_estimate_device device_read(const uint8_t row[static GM_SUPPLY_
                                         .price_min = at[GM_SUPPLY_PRICE_MIN],
                                         .flops_per_s = at[GM_SUPPLY_FLOPS_PER_S],
                                         .up_bytes_per_s = at[GM_SUPPLY_UP_BYTES_PER_S],
-                                        .verified_flops = at[GM_SUPPLY_VERIFIED_FLOPS]};
+                                        .verified_flops = at[GM_SUPPLY_VERIFIED_FLOPS],
+                                        .stays_ms = at[GM_SUPPLY_STAYS_MS]};
     memcpy(device.operations.bytes, row, GM_OPERATIONS_BYTES);
     return device;
 }
@@ -153,6 +156,7 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
         .supply_ask = {.profile = out->at_sites ? GM_PROFILE_EXACT : job->recipe.profile,
                        .memory_bytes = job->sizes.memory[GM_TASK_GRADIENT].offloaded_bytes,
                        .disk_bytes = job->sizes.data_bytes,
+                       .native_only = out->native_cards != NULL,
                        .workers = workers}};
     struct gm_reply reply;
     memcpy(request.supply_ask.program, job->recipe.gradient_program.bytes, GM_ROOT_BYTES);
@@ -163,6 +167,7 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
     supply->replica_ppm = said->replica_ppm;
     supply->segments = (enum gm_segments_policy)said->segments;
     supply->segment_ms = said->segment_ms;
+    supply->seat_count = said->draws_evenly != 0 ? 0 : supply->seat_count;
     supply->device_count = said->rows.size_bytes / GM_SUPPLY_ROW_BYTES;
     for (size_t i = 0; i < supply->device_count; i++)
         supply->devices[i] = device_read(said->rows.data + i * GM_SUPPLY_ROW_BYTES);
@@ -171,6 +176,7 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
     out->price_moves = said->price_moves != 0;
     out->device_count = said->device_count;
     out->small_disk_count = said->small_disk_count;
+    out->emulating_count = said->emulating_count;
     out->data_bytes = job->sizes.data_bytes;
     out->base_bytes = job->sizes.frozen_bytes;
     out->jobs_running = said->jobs_running;
@@ -246,11 +252,27 @@ enum gm_status gm_market_unauditable_share_tell(const struct gm_market *market,
     return GM_OK;
 }
 
+/* Removes the providers' devices that exit within this time, and returns their number. */
+static uint64_t leaving_devices_remove(struct gm_estimate_market *supply, double seconds)
+{
+    const size_t count = supply->device_count;
+    supply->device_count = 0;
+    for (const struct gm_estimate_device *at = supply->devices; at < supply->devices + count;
+         at++) {
+        if (at->trusted || at->stays_ms == 0 || (double)at->stays_ms >= 1000 * seconds)
+            supply->devices[supply->device_count++] = *at;
+    }
+    return count - supply->device_count;
+}
+
 enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_composed *composed,
                                     uint32_t first_step, const struct gm_market_budget *budget,
                                     struct gm_market_quote *out, struct gm_error *err)
 {
-    struct gm_estimate_market supply = {.price = out->terms.price};
+    const uint64_t pairs =
+        gm_draw_pairs_max(composed->job != NULL ? composed->job->verify.pairs : 0);
+    struct gm_estimate_market supply = {
+        .price = out->terms.price, .seat_count = budget->second.size_bytes > 0 ? 0 : 2 * pairs};
     struct gm_estimate_job job;
     const uint64_t samples =
         out->terms.has_held ? out->terms.held.terms.audit_samples : GM_AUDIT_SAMPLES_DEFAULT;
@@ -265,12 +287,16 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
         job.recipe.replicate_ppm = GM_PPM;
     out->checkable = gm_profile_is_exact(job.recipe.profile) && job.recipe.site_count == 0;
     out->at_sites = job.recipe.site_count > 0;
+    out->native_cards =
+        gm_composed_is_native_only(composed) ? gm_fit_native_cards(job.recipe.profile) : NULL;
     GM_TRY(admitted_supply_get(market, &job, budget, &supply, out, err));
     /* The operator's word does not count for a buyer who names a second key. */
     for (size_t i = 0; budget->second.size_bytes > 0 && i < supply.device_count; i++)
         supply.devices[i].vouched = supply.devices[i].trusted;
     if (out->checkable && samples != 0)
         out->unreached = (struct gm_unreached){true, job.audit.unreached.ppm, job.owed_ppm};
+    out->leaving_count =
+        leaving_devices_remove(&supply, gm_estimate_make(&job, &supply, budget->nano).seconds);
     out->advice = advice_make(composed, job, &supply);
     out->quote = gm_estimate_make(&job, &supply, budget->nano);
     job.recipe.replicate_ppm = out->replicated ? 0 : GM_PPM;

@@ -59,6 +59,9 @@ struct gm_market_quote {
     /* The disk space that a worker needs for the data and the base model. */
     uint64_t data_bytes, base_bytes;
     uint64_t small_disk_count; /* devices whose worker cannot hold the data */
+    const char *native_cards;  /* the only GPUs that get the job, or NULL if all do */
+    uint64_t emulating_count;  /* the other GPUs */
+    uint64_t leaving_count;    /* devices whose worker exits before the job would end */
     /* The buyer's balance. gm_market_quote_make does not set it; the other quote functions do. */
     uint64_t balance_nano;
 };

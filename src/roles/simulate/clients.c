@@ -137,6 +137,7 @@ enum gm_status gm_simulate_job_submit(struct gm_market_sim *sim, size_t job, str
     struct gm_message message = {
         .type = GM_MESSAGE_SUBMIT,
         .submit = {.redo_ppm = GM_PPM,
+                   .native_only = given->native_only,
                    .twins = gm_recipe_has_twins(&sim->jobs[job].recipe) &&
                             gm_profile_is_exact(sim->jobs[job].recipe.profile),
                    .budget_nano = given->budget_nano != 0 ? given->budget_nano : nano}};

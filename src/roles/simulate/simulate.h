@@ -89,6 +89,7 @@ struct gm_simulate_job {
     uint32_t weight;      /* the buyer's weight in fair-share scheduling; 0 means the default */
     uint64_t budget_nano; /* 0 means a budget larger than the job can spend. */
     uint32_t paid_count;  /* The buyer names so many of the first workers with --pay. */
+    bool native_only;     /* No GPU may emulate the job's profile. */
 };
 
 struct gm_simulated_job {

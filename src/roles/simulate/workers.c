@@ -62,7 +62,9 @@ static struct gm_worker_offer offer_of(const struct gm_market_sim *sim, size_t i
             machine->trusted ? sim->options.trusted_memory_bytes : sim->options.memory_bytes,
         .segment_bytes = machine->segment_bytes,
         .flops_per_s = machine->claimed_flops_per_s,
-        .native = gm_profile_is_tensor(profile) ? profile : 0,
+        .native = machine->cores != 0             ? machine->cores
+                  : gm_profile_is_tensor(profile) ? profile
+                                                  : 0,
         .profiles = machine->profiles};
 }
 

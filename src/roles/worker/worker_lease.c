@@ -41,6 +41,9 @@ void gm_worker_ask_hello(struct gm_worker *worker)
         .slot = gm_worker_slot(worker),
         .version = gm_message_text(worker->config.build != NULL ? worker->config.build : ""),
         .label = gm_message_text(worker->config.label != NULL ? worker->config.label : ""),
+        .stays_ms = worker->config.end_ms == 0
+                        ? 0
+                        : 1 + gm_u64_saturating_sub(worker->config.end_ms, worker->now_ms),
         .profiles = worker->turn.offer.profiles,
         .name = gm_message_text(worker->turn.offer.name),
         .sites = worker->config.sites_told,

@@ -1,6 +1,6 @@
 gm_library(NAME gm_trainer FOLDER training/trainer
   SOURCES inner_steps.c job_memory.c job_runs.c step.c
-    compose/compose.c compose/compose_batches.c compose/compose_data.c compose/compose_prompts.c compose/compose_sites.c
+    compose/compose.c compose/compose_batches.c compose/compose_data.c compose/compose_prompts.c compose/compose_sites.c compose/compose_terms.c
     compose/compose_documents.c compose/compose_feeds.c compose/compose_weights.c compose/compose_words.c compose/untrained_rows.c
     compose/compose_classes.c compose/compose_exported.c compose/compose_validation.c
     generate/executor_decode.c generate/late_merge.c generate/sampler.c generate/token_writer.c

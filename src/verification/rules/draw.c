@@ -4,7 +4,7 @@
 
 #include "verification/rules/fit.h"
 
-enum { OCTAVES = 64 };
+enum { OCTAVES = 64, PAIRS_DEFAULT = 4 };
 
 static enum gm_draw_tier tier_of(const struct gm_draw_entrant *entrant)
 {
@@ -94,4 +94,9 @@ double gm_draw_effective_count(gm_draw_get *get, const void *ctx, size_t count)
             return sums[tier] * sums[tier] / squares[tier];
     }
     return 0;
+}
+
+uint64_t gm_draw_pairs_max(uint64_t asked)
+{
+    return asked != 0 ? asked : PAIRS_DEFAULT;
 }

@@ -42,4 +42,8 @@ struct gm_draw_result gm_draw_checker_key(gm_draw_get *get, const void *ctx, siz
    next to nothing, however many they are. */
 double gm_draw_effective_count(gm_draw_get *get, const void *ctx, size_t count);
 
+/* Returns the most pairs of twins for a job in shards that asks for `asked`, or for 0. Each pair is
+   another chance for a forger. */
+uint64_t gm_draw_pairs_max(uint64_t asked);
+
 #endif

@@ -46,6 +46,13 @@ bool gm_fit_is_straggler(double slow_ms, double slow_shards, double fast_ms, dou
            slow_shards * slow_ms > fast_shards * fast_ms + HANDOVER_MS;
 }
 
+const char *gm_fit_native_cards(enum gm_profile profile)
+{
+    return gm_profile_latest(profile) == GM_PROFILE_TENSOR25
+               ? "Hopper or Blackwell cards (H100, H200, B200, RTX 50 series)"
+               : "Ampere or Ada cards (A100, L40S, RTX 30 and 40 series)";
+}
+
 /* ---- segments ---- */
 
 bool gm_fit_segment_has_task_kind(const struct gm_job_sizes *sizes, enum gm_task_kind kind)

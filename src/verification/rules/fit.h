@@ -36,6 +36,9 @@ double gm_fit_backup_after_ms(double usual_ms, uint64_t lease_ms);
    has finished its own. The times are for one shard, and are 0 if unknown. */
 bool gm_fit_is_straggler(double slow_ms, double slow_shards, double fast_ms, double fast_shards);
 
+/* Names the cards whose tensor cores compute this tensor profile. */
+const char *gm_fit_native_cards(enum gm_profile profile);
+
 /* ---- segments: consecutive steps that one worker runs ---- */
 
 bool gm_fit_offer_can_run_segment(const struct gm_job_sizes *sizes,

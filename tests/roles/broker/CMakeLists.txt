@@ -43,7 +43,7 @@ gm_test(NAME broker_outage SOURCES test_outage.c DEPENDS gm_broker_kit LABELS ts
 gm_test(NAME broker_audited SOURCES test_audited.c DEPENDS gm_broker_kit gm_registry LABELS tsan)
 gm_test(NAME broker_prove SOURCES test_prove.c test_prove_again.c
   DEPENDS gm_broker_kit gm_registry gm_proof LABELS ci_once)
-gm_test(NAME broker_segments SOURCES test_segments.c test_segment_requests.c test_disputes.c test_twins.c test_withheld.c
+gm_test(NAME broker_segments SOURCES test_segments.c test_segment_requests.c test_disputes.c test_twins.c test_withheld.c test_witness.c
   test_absence.c test_partial_replay.c test_takeover.c test_weight.c
   test_pool.c test_machines.c test_claims.c test_evidence.c test_best_segments.c test_segment_holders.c segment_story.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_kept SOURCES test_kept.c segment_story.c DEPENDS gm_broker_kit)

@@ -27,6 +27,9 @@ void gm_sim_machines_cast(struct gm_sim *sim)
         const uint64_t work_ms = options->work_ms * (machine->trusted ? options->house_slow : 1);
         machine->liar = gm_sim_key_of(sim, machine) + options->liar_count >=
                         options->house_count + options->worker_count;
+        if (!machine->trusted &&
+            gm_sim_key_of(sim, machine) < options->house_count + options->hopper_count)
+            machine->cores = GM_PROFILE_TENSOR25;
         machine->misconduct = options->misconduct;
         machine->colludes = machine->liar && options->colludes;
         machine->shuns_disputes = machine->liar && options->shuns_disputes;

@@ -53,6 +53,7 @@ struct gm_sim_options {
     bool segments;            /* the workers take them, and the broker gives them where it can */
     bool pool;                /* gm_sim_pool_choose */
     uint32_t pause_ppm;       /* chance per second that a card of a pool pauses, for minutes */
+    size_t hopper_count;      /* The first of the workers have the cores of tensor25. */
     size_t liar_count;        /* the last of the workers */
     enum gm_sim_lie lie;
     enum gm_misconduct misconduct; /* in segments... */

@@ -153,7 +153,7 @@ static bool is_job_corrupted(uint64_t seed, size_t liars)
     return corrupt;
 }
 
-Test(adversary, a_tenth_of_the_weight_corrupts_at_most_15_percent_of_the_jobs)
+Test(adversary, a_tenth_of_the_weight_corrupts_at_most_5_percent_of_the_jobs)
 {
     const uint64_t jobs = 300;
     for (size_t liars = 4; liars <= (gm_trials_few() ? 4 : 16); liars *= 4) {
@@ -162,7 +162,7 @@ Test(adversary, a_tenth_of_the_weight_corrupts_at_most_15_percent_of_the_jobs)
             corrupt += is_job_corrupted(seed, liars);
         (void)fprintf(stderr, "%zu keys corrupt %llu of %llu jobs\n", liars,
                       (unsigned long long)corrupt, (unsigned long long)jobs);
-        cr_assert(corrupt > 0 && corrupt * 100 <= jobs * 15);
+        cr_assert(corrupt > 0 && corrupt * 100 <= jobs * 5);
     }
 }
 

@@ -28,7 +28,9 @@ enum gm_check {
     GM_CHECK_NON_FINITE = 1 << 14,
     GM_CHECK_LFS_POINTERS = 1 << 15,
     GM_CHECK_OTHER_BASE = 1 << 16,
-    GM_CHECKS_ALL = (1 << 17) - 1
+    GM_CHECK_EMULATION = 1 << 17,
+    GM_CHECK_NEW_KEYS = 1 << 18,
+    GM_CHECKS_ALL = (1 << 19) - 1
 };
 
 /* Returns the name of one check in "allow". */
@@ -39,7 +41,7 @@ static inline const char *gm_check_name(uint32_t check)
         "pair_turns",        "template_twice",   "template_mismatch", "no_stop",
         "untyped_arguments", "solved_prompts",   "raw_text",          "truncation",
         "leaked_validation", "unquantized_base", "non_finite",        "lfs_pointers",
-        "other_base"};
+        "other_base",        "emulation",        "new_keys"};
     static_assert((1 << sizeof names / sizeof *names) - 1 == GM_CHECKS_ALL, "each has a name");
     size_t index = 0;
     while (check >> index > 1)

@@ -16,6 +16,7 @@
 #include "roles/broker/state/segment/doubt.h"
 #include "roles/broker/state/segment/second_runs.h"
 #include "roles/broker/state/segment/unit.h"
+#include "roles/broker/state/segment/witness.h"
 #include "roles/broker/state/table.h"
 #include "roles/broker/state/trust.h"
 #include "training/job/cost.h"
@@ -108,6 +109,14 @@ static uint64_t steps_cost(const struct gm_broker *broker, const struct gm_broke
     return nano < (double)GM_COST_NANO_MAX ? (uint64_t)nano : GM_COST_NANO_MAX;
 }
 
+/* A step with a witness takes one run instead of two. */
+static uint64_t recheck_steps_cost(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    return gm_u64_saturating_sub(
+        steps_cost(broker, job, gm_broker_recheck_steps(job)),
+        steps_cost(broker, job, gm_broker_witnessed_step_count(broker, job)) / 2);
+}
+
 /* The last task is leased only if the budget also covers the checks that may follow it. */
 struct gm_broker_recheck_cost gm_broker_recheck_cost(const struct gm_broker *broker,
                                                      const struct gm_broker_job *job)
@@ -117,7 +126,7 @@ struct gm_broker_recheck_cost gm_broker_recheck_cost(const struct gm_broker *bro
     const uint64_t last = gm_broker_need_nano(broker, job, GM_TASK_GRADIENT);
     const uint32_t all = gm_broker_job_head(job) - gm_broker_recheck_first(job);
     return (struct gm_broker_recheck_cost){
-        .least_nano = steps_cost(broker, job, gm_broker_recheck_steps(job)) + last,
+        .least_nano = recheck_steps_cost(broker, job) + last,
         .most_nano = 2 * steps_cost(broker, job, all) + last,
         .rest_nano =
             gm_broker_job_shown_state(job) != GM_JOB_RUNNING &&
@@ -162,7 +171,7 @@ static bool recheck_exceeds_redo(const struct gm_broker *broker, const struct gm
         return false;
     const uint64_t begun = gm_u64_saturating_sub(job->budget.spent_nano,
                                                  gm_broker_kept_find(job, job->step)->spent_nano);
-    return gm_u64_saturating_sub(steps_cost(broker, job, gm_broker_recheck_steps(job)), begun) >
+    return gm_u64_saturating_sub(recheck_steps_cost(broker, job), begun) >
            gm_broker_redo_left_nano(job);
 }
 

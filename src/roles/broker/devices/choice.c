@@ -7,6 +7,8 @@
 #include "roles/broker/billing/budget.h"
 #include "roles/broker/billing/pay.h"
 #include "roles/broker/billing/terms.h"
+#include "roles/broker/devices/cores.h"
+#include "roles/broker/devices/first_key.h"
 #include "roles/broker/devices/fit.h"
 #include "roles/broker/devices/groups.h"
 #include "roles/broker/devices/machines.h"
@@ -354,6 +356,7 @@ static void job_capacity_update(struct gm_broker *broker, struct gm_broker_job *
         .eligible_mono_ms = supply->eligible_mono_ms == 0 || gm_broker_segment_tip(job) != NULL
                                 ? now
                                 : supply->eligible_mono_ms};
+    gm_broker_cores_count(broker, job);
     gm_broker_nan_panel_update(broker, job);
     struct gm_broker_owners owners = {};
     for (size_t i = 0; job->recipe.site_count == 0 && i < broker->peer_count; i++) {
@@ -385,6 +388,7 @@ static void job_capacity_update(struct gm_broker *broker, struct gm_broker_job *
     job->news |= was_lone && gm_broker_is_nobody(&supply->lone);
     gm_broker_pairs_update(broker, job);
     gm_broker_checkers_update(broker, job);
+    gm_broker_first_key_update(broker, job);
 }
 
 void gm_broker_supplies_update(struct gm_broker *broker)

@@ -8,6 +8,7 @@
 #include "roles/broker/billing/terms.h"
 #include "roles/broker/devices/base_allowance.h"
 #include "roles/broker/devices/choice.h"
+#include "roles/broker/devices/cores.h"
 #include "roles/broker/devices/disk_turns.h"
 #include "roles/broker/devices/failures.h"
 #include "roles/broker/devices/sites.h"
@@ -65,6 +66,9 @@ enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct
         return GM_BROKER_LACKS_DATA;
     if (profile != GM_PROFILE_PRIVATE && (request->profiles >> gm_profile_offer(profile) & 1) == 0)
         return GM_BROKER_LACKS_PROFILE;
+    if (gm_profile_is_tensor(profile) && !request->for_dispute &&
+        gm_broker_cores_exclude(broker, job, &request->key, slot))
+        return GM_BROKER_LACKS_CORES;
     if (gm_task_memory_needed(&job->sizes.memory[kind], request->host_memory_bytes) >
         request->memory_bytes)
         return GM_BROKER_LACKS_MEMORY;
@@ -119,6 +123,11 @@ static void lack_reason_write(const struct gm_broker *broker,
     case GM_BROKER_LACKS_PROFILE:
         snprintf(out, size, "%s run under %s, which this device does not offer", begin,
                  gm_profile_name(gm_graph_profile(&job->recipe, kind)));
+        break;
+    case GM_BROKER_LACKS_CORES:
+        snprintf(out, size, "%s need %s%s", begin,
+                 job->segments.supply.new_keys_wait ? "an established key with " : "",
+                 gm_fit_native_cards(job->recipe.profile));
         break;
     case GM_BROKER_LACKS_MEMORY:
         snprintf(out, size,

@@ -13,6 +13,7 @@
 enum gm_broker_lack {
     GM_BROKER_LACKS_NOTHING,
     GM_BROKER_LACKS_PROFILE,   /* The device does not offer the numeric profile. */
+    GM_BROKER_LACKS_CORES,     /* The job is kept for other tensor cores (cores.h). */
     GM_BROKER_LACKS_MEMORY,    /* The device has too little memory. */
     GM_BROKER_LACKS_OPERATION, /* The worker lacks an operation. */
     GM_BROKER_LACKS_LINE,      /* Uploading the result would take longer than computing it. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "foundations/base/mem.h"
+#include "roles/broker/devices/first_key.h"
 #include "roles/broker/devices/second_key.h"
 #include "roles/broker/state/list.h"
 #include "roles/broker/state/query.h"
@@ -80,11 +81,21 @@ static bool may_check(const struct gm_broker *broker, const struct gm_broker_job
                                  gm_u64_max(1, job->sizes.flops[GM_TASK_GRADIENT]));
 }
 
+static bool has_seat(const struct gm_broker_pair *pair)
+{
+    return pair != NULL && (pair->drawn || !gm_broker_is_nobody(&pair->partner));
+}
+
 static bool may_be_drawn(const struct gm_broker *broker, const struct gm_broker_job *job,
                          const struct gm_key_public *key)
 {
-    const struct gm_broker_pair *pair = pair_find(job, key);
-    return (pair == NULL || !pair->drawn) && may_check(broker, job, key);
+    return !has_seat(pair_find(job, key)) && may_check(broker, job, key);
+}
+
+static bool may_be_partner(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_key_public *key)
+{
+    return may_be_drawn(broker, job, key) && !gm_broker_key_is_busy_elsewhere(broker, job, key);
 }
 
 static bool serves_nobody(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -166,8 +177,12 @@ static void failed_checkers_drop(const struct gm_broker *broker, struct gm_broke
     struct gm_broker_second_key *all = &job->segments.second;
     for (size_t i = 0; i < all->pair_count; i++) {
         struct gm_broker_pair *pair = all->pairs[i], *second = pair_find(job, &pair->second);
+        struct gm_broker_pair *partner = pair_find(job, &pair->partner);
         idle_second_penalize(broker, job, pair);
         pair->drawn = pair->drawn && !has_failed(broker, job, pair);
+        pair->hosts = pair->hosts && pair->drawn;
+        if (partner != NULL && has_failed(broker, job, pair))
+            pair->partner = partner->partner = nobody;
         if (second == NULL || has_failed(broker, job, second) ||
             !gm_broker_keys_are_independent(broker, job, &pair->key, &second->key))
             pair->second = nobody;
@@ -190,18 +205,47 @@ static bool checkers_draw(const struct gm_broker *broker, struct gm_broker_job *
     const struct gm_broker_second_key *all = &job->segments.second;
     const uint64_t keys =
         (uint64_t)(gm_broker_checkers_effective_count(broker, job, may_check) + 0.5);
-    const uint64_t wanted = gm_u64_min((keys + 1) / 2, job->recipe.shard_count);
+    const uint64_t wanted =
+        gm_u64_min(gm_u64_min((keys + 1) / 2, job->recipe.shard_count),
+                   job->segments.supply.has_seats ? job->pairs_max : UINT64_MAX);
     uint64_t count = 0, draws = 0;
-    for (size_t i = 0; i < all->pair_count; i++)
+    bool has_host = false;
+    for (size_t i = 0; i < all->pair_count; i++) {
         count += all->pairs[i]->drawn;
+        has_host |= all->pairs[i]->hosts;
+    }
     for (; count + draws < wanted && draws < DRAWS_MAX; draws++) {
         const struct gm_key_public key = gm_broker_checker_draw(broker, job, may_be_drawn, &nobody);
         struct gm_broker_pair *pair = pair_get(broker, job, &key);
         if (pair == NULL)
             break;
         pair->drawn = true;
+        pair->hosts = !has_host && draws == 0;
     }
     return draws > 0;
+}
+
+/* Gives each checker the next free key as its partner, and returns whether any has got one. */
+static bool partners_draw(const struct gm_broker *broker, struct gm_broker_job *job)
+{
+    const struct gm_broker_second_key *all = &job->segments.second;
+    uint64_t draws = 0;
+    bool gained = false;
+    for (size_t i = 0; i < all->pair_count && draws < DRAWS_MAX; i++) {
+        struct gm_broker_pair *checker = all->pairs[i];
+        struct gm_key_public key;
+        if (!checker->drawn || !gm_broker_is_nobody(&checker->partner))
+            continue;
+        draws++;
+        (void)gm_broker_weighted_draw(broker, job, may_be_partner, &checker->key, &key);
+        struct gm_broker_pair *partner = pair_get(broker, job, &key);
+        if (partner == NULL)
+            continue;
+        checker->partner = key;
+        partner->partner = checker->key;
+        gained = job->news = true;
+    }
+    return gained;
 }
 
 static struct gm_broker_pair *least_busy_checker(const struct gm_broker *broker,
@@ -213,7 +257,8 @@ static struct gm_broker_pair *least_busy_checker(const struct gm_broker *broker,
     *any = false;
     for (size_t i = 0; i < all->pair_count; i++) {
         struct gm_broker_pair *pair = all->pairs[i];
-        if (!pair->drawn || !gm_broker_keys_are_independent(broker, job, checked, &pair->key))
+        if (!(job->segments.supply.has_seats ? pair->hosts : pair->drawn) ||
+            !gm_broker_keys_are_independent(broker, job, checked, &pair->key))
             continue;
         *any = true;
         if (is_present(broker, pair) && (found == NULL || pair->served_count < found->served_count))
@@ -228,6 +273,9 @@ static struct gm_broker_pair *second_choose(const struct gm_broker *broker,
                                             const struct gm_broker_pair *pair)
 {
     bool has_checker;
+    if (!gm_broker_is_nobody(&pair->partner) &&
+        gm_broker_keys_are_independent(broker, job, &pair->key, &pair->partner))
+        return pair_find(job, &pair->partner);
     struct gm_broker_pair *checker = least_busy_checker(broker, job, &pair->key, &has_checker);
     if (!pair->drawn && has_checker)
         return checker;
@@ -240,7 +288,8 @@ static struct gm_broker_pair *second_choose(const struct gm_broker *broker,
 static void seconds_assign(const struct gm_broker *broker, struct gm_broker_job *job)
 {
     const struct gm_broker_second_key *all = &job->segments.second;
-    const bool gained = checkers_draw(broker, job);
+    bool gained = checkers_draw(broker, job);
+    gained |= job->segments.supply.has_seats && partners_draw(broker, job);
     for (size_t i = 0; gained && i < all->pair_count; i++) {
         all->pairs[i]->second = nobody;
         all->pairs[i]->served_count = 0;
@@ -256,6 +305,15 @@ static void seconds_assign(const struct gm_broker *broker, struct gm_broker_job 
     }
 }
 
+/* Without any key that has weight, a draw would protect nothing. */
+static bool needs_seats(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    struct gm_key_public key;
+    return gm_broker_draws_both_keys(broker, job) && !job->segments.chosen &&
+           (!gm_broker_weighted_draw(broker, job, may_check, &nobody, &key) ||
+            !gm_broker_is_nobody(&key));
+}
+
 static void pairs_renew(const struct gm_broker *broker, struct gm_broker_job *job)
 {
     const struct gm_broker_second_key *all = &job->segments.second;
@@ -269,8 +327,17 @@ static void pairs_renew(const struct gm_broker *broker, struct gm_broker_job *jo
     }
     const bool needed = waiting_results_note(broker, job);
     failed_checkers_drop(broker, job);
-    if (needed)
+    job->segments.supply.has_seats = needs_seats(broker, job);
+    if (needed || job->segments.supply.has_seats)
         seconds_assign(broker, job);
+}
+
+bool gm_broker_lacks_seat(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_key_public *key)
+{
+    return job->segments.supply.has_seats && !has_seat(pair_find(job, key)) &&
+           gm_broker_needs_twin(broker, job, key) && may_check(broker, job, key) &&
+           !gm_broker_job_is_open_to_all(broker, job);
 }
 
 static void task_checker_set(struct gm_broker_job *job, struct gm_broker_task *task)

@@ -38,6 +38,12 @@ uint64_t *gm_broker_shown(struct gm_broker_worker *worker, uint32_t slot, enum g
     return &worker->tensor_flops_per_s[tensor / 2][slot][tensor % 2];
 }
 
+bool gm_broker_slot_is_gpu(const struct gm_broker_slot *slot)
+{
+    return gm_profile_is_tensor((enum gm_profile)slot->native) ||
+           slot->flops_claimed >= GPU_FLOPS_PER_S;
+}
+
 uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_key_public *key,
                                 uint32_t slot, enum gm_profile profile)
 {

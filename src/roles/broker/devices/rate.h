@@ -12,6 +12,8 @@
 /* Returns the field of the worker's record with the rate that the slot has shown on real tasks
    under this profile. */
 uint64_t *gm_broker_shown(struct gm_broker_worker *worker, uint32_t slot, enum gm_profile profile);
+/* Whether the slot has tensor cores, or the speed of a GPU. */
+bool gm_broker_slot_is_gpu(const struct gm_broker_slot *slot);
 /* Returns the rate that the worker's benchmark claims, scaled to the profile. For bitwise
    reproducible profiles, the rate proven in a timed challenge caps it. */
 uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_key_public *key,

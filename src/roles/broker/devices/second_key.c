@@ -280,6 +280,17 @@ struct gm_key_public gm_broker_checker_draw(const struct gm_broker *broker,
     return key;
 }
 
+bool gm_broker_weighted_draw(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             gm_broker_draw_admits *admits, const struct gm_key_public *checked,
+                             struct gm_key_public *out)
+{
+    enum gm_draw_tier tier;
+    const struct gm_key_public key = lottery_winner_draw(
+        &(struct lottery){broker, job, &job->id, checked, &nobody, false, NULL, admits}, &tier);
+    *out = tier == GM_DRAW_WEIGHTED ? key : nobody;
+    return !awaits_reconnecting_keys(broker);
+}
+
 double gm_broker_checkers_effective_count(const struct gm_broker *broker,
                                           const struct gm_broker_job *job,
                                           gm_broker_draw_admits *admits)

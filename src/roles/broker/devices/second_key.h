@@ -34,6 +34,11 @@ struct gm_key_public gm_broker_checker_draw(const struct gm_broker *broker,
                                             struct gm_broker_job *job,
                                             gm_broker_draw_admits *admits,
                                             const struct gm_key_public *checked);
+/* Draws like gm_broker_checker_draw, but only among keys with weight, and notes nothing. *out is
+   zeros if there is none. Returns false while draws wait for known keys to reconnect. */
+bool gm_broker_weighted_draw(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             gm_broker_draw_admits *admits, const struct gm_key_public *checked,
+                             struct gm_key_public *out);
 /* Returns how many keys of equal weight the admitted ones are worth in such a draw. */
 double gm_broker_checkers_effective_count(const struct gm_broker *broker,
                                           const struct gm_broker_job *job,

@@ -9,6 +9,7 @@
 #include "foundations/base/text.h"
 #include "roles/broker/billing/budget.h"
 #include "roles/broker/devices/choice.h"
+#include "roles/broker/devices/cores.h"
 #include "roles/broker/devices/fit.h"
 #include "roles/broker/devices/machines.h"
 #include "roles/broker/devices/sites.h"
@@ -354,6 +355,9 @@ static uint64_t standing_text(const struct gm_broker *broker, const struct gm_br
                  job->step + 1);
         return waits;
     }
+    if (broker->paused[0] == '\0' && gm_broker_segment_tip(job) == NULL &&
+        gm_broker_cores_text(job, out))
+        return waits;
     if (broker->paused[0] == '\0') {
         const bool lacks_workers = work_tell(broker, job, mono_ms, out);
         halt_append(broker, job, mono_ms, out);

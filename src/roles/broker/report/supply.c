@@ -4,6 +4,7 @@
 
 #include "roles/broker/billing/budget.h"
 #include "roles/broker/devices/choice.h"
+#include "roles/broker/devices/cores.h"
 #include "roles/broker/devices/fit.h"
 #include "roles/broker/devices/groups.h"
 #include "roles/broker/devices/machines.h"
@@ -68,6 +69,11 @@ static void row_write(const struct gm_broker *broker, const struct gm_msg_supply
         [GM_SUPPLY_MEMORY_BYTES] = slot->memory_bytes,
         [GM_SUPPLY_HOST_BYTES] = slot->host_memory_bytes,
         [GM_SUPPLY_SEGMENT_BYTES] = slot->segment_bytes,
+        [GM_SUPPLY_STAYS_MS] =
+            slot->exits_mono_ms == 0
+                ? 0
+                : gm_u64_max(
+                      1, gm_u64_saturating_sub(slot->exits_mono_ms, broker->event->now.mono_ms)),
         [GM_SUPPLY_PRICE_MIN] = slot->price_min,
         [GM_SUPPLY_FLOPS_PER_S] = flops_per_s(broker, ask, peer, number),
         [GM_SUPPLY_UP_BYTES_PER_S] = up_bytes_per_s(broker, peer, number),
@@ -97,7 +103,13 @@ static void device_rows_add(const struct gm_broker *broker, const struct gm_msg_
             out->device_count++;
             const bool holds = gm_broker_disk_holds(peer->slots[slot].disk_bytes, ask->disk_bytes);
             out->small_disk_count += !holds;
-            if (!holds || out->rows.size_bytes / GM_SUPPLY_ROW_BYTES == GM_SUPPLY_ROWS ||
+            const bool emulates =
+                ask->native_only != 0 &&
+                gm_broker_slot_emulates(&peer->slots[slot], (enum gm_profile)ask->profile);
+            out->emulating_count += emulates;
+            /* The updates of a trusted worker need no tensor cores. */
+            if (!holds || (emulates && !trusted) ||
+                out->rows.size_bytes / GM_SUPPLY_ROW_BYTES == GM_SUPPLY_ROWS ||
                 (!trusted && peer->slots[slot].memory_bytes < ask->memory_bytes))
                 continue;
             row_write(broker, ask, job, peer, slot, rows + out->rows.size_bytes);
@@ -129,6 +141,7 @@ enum gm_status gm_broker_supply_ask(struct gm_broker *broker, const struct gm_ms
         .audit_full_every = config->audit_samples == 0 ? 0 : config->audit_full_every,
         .replica_ppm = config->replica_ppm_min,
         .segments = config->segments,
+        .draws_evenly = config->draws_evenly,
         .segment_ms = config->segment_ms,
         .jobs_running = gm_broker_funded_jobs_count(broker),
         .rows = {rows, 0},

@@ -7,6 +7,7 @@
 #include "roles/broker/devices/choice.h"
 #include "roles/broker/devices/disk_turns.h"
 #include "roles/broker/devices/fit.h"
+#include "roles/broker/devices/pairs.h"
 #include "roles/broker/devices/rate.h"
 #include "roles/broker/devices/siblings.h"
 #include "roles/broker/devices/sites.h"
@@ -333,6 +334,9 @@ static struct gm_broker_task *job_pick(const struct gm_broker *broker,
         return NULL;
     if (urgency == GRADIENT &&
         (gm_broker_shards_withheld(broker, job, request) || lacks_second_key(broker, job, request)))
+        return NULL;
+    if ((urgency == GRADIENT || urgency == BACKUP) &&
+        gm_broker_lacks_seat(broker, job, &request->key))
         return NULL;
     if (is_bound(job, urgency, request) ? !gm_broker_slot_keeps_up(broker, job, request)
                                         : gm_broker_disk_is_taken(broker, job, request))

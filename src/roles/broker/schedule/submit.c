@@ -12,6 +12,7 @@
 #include "roles/broker/billing/request.h"
 #include "roles/broker/billing/terms.h"
 #include "roles/broker/devices/choice.h"
+#include "roles/broker/devices/cores.h"
 #include "roles/broker/devices/second_key.h"
 #include "roles/broker/jobs/blob_grants.h"
 #include "roles/broker/jobs/job.h"
@@ -32,6 +33,7 @@
 #include "roles/broker/state/segment/unit.h"
 #include "roles/broker/state/table.h"
 #include "training/job/move.h"
+#include "verification/rules/draw.h"
 
 /* A function of who submits and the request's id: repeated, it names the same job. */
 static struct gm_broker_id job_id(const struct gm_key_public *key,
@@ -96,8 +98,8 @@ static enum gm_status submitted_reply(struct gm_broker *broker, struct gm_broker
     memcpy(reply.submitted.job, job->id.bytes, GM_ID_BYTES);
     if (job->state == GM_JOB_RUNNING && !job->broken &&
         (disk_warns(broker, job, warning) || gm_broker_choice_warns(broker, job, warning) ||
-         twin_warns(job, warning) || invitation_warns(broker, job, warning) ||
-         second_warns(broker, job, warning)))
+         gm_broker_cores_text(job, warning) || twin_warns(job, warning) ||
+         invitation_warns(broker, job, warning) || second_warns(broker, job, warning)))
         GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(warning), &reply.submitted.warning));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
@@ -293,6 +295,9 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
     job->recipe_root = move->recipe;
     job->state = GM_JOB_RUNNING;
     job->twins = submit->twins != 0;
+    job->pairs_max = job->twins ? gm_draw_pairs_max(submit->pairs) : 0;
+    job->native_only = submit->native_only != 0;
+    job->allows_new_keys = submit->allows_new_keys != 0;
     job->losses.first = job->losses.last = job->losses.validation = UINT32_MAX;
     GM_TRY(gm_broker_buyer_get(broker, &job->owner, &job->buyer));
     gm_broker_priority_set(broker, job, submit->priority);
@@ -309,6 +314,8 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
                               job->recipe.fed ? "a fed job" : "DiLoCo");
     if (status == GM_OK && job->twins && !gm_profile_is_exact(job->recipe.profile))
         status = gm_error_set(&err, GM_REFUSED, "twins need an exact profile");
+    if (status == GM_OK && job->native_only && !gm_profile_is_tensor(job->recipe.profile))
+        status = gm_error_set(&err, GM_REFUSED, "only a tensor profile can be emulated");
     if (status == GM_OK && submit->second.size_bytes != 0)
         status = second_name(broker, job, submit->second, &err);
     if (status == GM_OK) {

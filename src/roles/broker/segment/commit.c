@@ -23,6 +23,7 @@
 #include "roles/broker/state/segment/disputes.h"
 #include "roles/broker/state/segment/second_runs.h"
 #include "roles/broker/state/segment/unit.h"
+#include "roles/broker/state/segment/witness.h"
 #include "roles/broker/state/table.h"
 #include "roles/broker/state/tokens.h"
 
@@ -194,7 +195,9 @@ static enum gm_status new_steps_store_and_audit(struct gm_broker *broker, struct
         GM_TRY(segment->plan.purpose == GM_SEGMENT_DISPUTE
                    ? gm_broker_rerun_commit_handle(broker, job, segment, &commit)
                    : gm_broker_step_audit(broker, job, segment, &commit, nonces[step - end].bytes));
-        if (advances_job(job, segment) && (!job->recipe.fed || commit.fed.feed.shard_count > 0))
+        /* No twin would compare the losses of a step that a witness confirms. */
+        if (advances_job(job, segment) && (!job->recipe.fed || commit.fed.feed.shard_count > 0) &&
+            !gm_broker_step_matches_witness(broker, job, segment, step))
             GM_TRY(step_losses_record(job, step, &commit));
         if (segment->lease->task.kind == GM_TASK_EVALUATE)
             GM_TRY(evaluation_keep(segment, &commit));

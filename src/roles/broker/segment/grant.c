@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "foundations/trust/blake3/blake3.h"
+#include "roles/broker/devices/first_key.h"
 #include "roles/broker/devices/fit.h"
 #include "roles/broker/jobs/lease.h"
 #include "roles/broker/jobs/share.h"
@@ -37,7 +38,8 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
         segment->checks = offer->other->lease->id;
     else if (offer->other != NULL)
         segment->follows = offer->other->lease->id;
-    if (plan->purpose == GM_SEGMENT_TRAIN && gm_broker_needs_twin(broker, job, &request->key))
+    if (plan->purpose == GM_SEGMENT_TRAIN && gm_broker_needs_twin(broker, job, &request->key) &&
+        !gm_broker_is_drawn_for_witness(job, &request->key))
         segment->second = GM_BROKER_SECOND_REQUIRED;
     if (segment->second == GM_BROKER_SECOND_REQUIRED)
         /* Resetting this timestamp makes the broker draw the segment's checker now. */

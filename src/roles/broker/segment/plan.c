@@ -6,6 +6,7 @@
 #include "roles/broker/billing/budget.h"
 #include "roles/broker/devices/choice.h"
 #include "roles/broker/devices/disk_turns.h"
+#include "roles/broker/devices/first_key.h"
 #include "roles/broker/devices/fit.h"
 #include "roles/broker/devices/groups.h"
 #include "roles/broker/devices/rate.h"
@@ -202,7 +203,8 @@ static bool slot_may_take_segment(const struct gm_broker *broker, const struct g
     const bool claimed = gm_broker_divergence_claimed(job);
     if (!gm_broker_segment_fits(broker, job, request) ||
         (claimed ? !gm_broker_may_test_nan_claim(broker, job, &request->key)
-                 : has_no_twin(broker, job, &request->key)))
+                 : has_no_twin(broker, job, &request->key) ||
+                       !gm_broker_may_be_first(broker, job, &request->key)))
         return false;
     if (claimed ? !gm_broker_slot_keeps_up(broker, job, request)
                 : gm_broker_disk_is_taken(broker, job, request))
@@ -359,6 +361,8 @@ static bool yields_to_better_slot(const struct gm_broker *broker, const struct g
     const bool stalled = job->segments.stalls > 0;
     /* The providers are waiting for this slot, so it must not wait for them. */
     if (request->house && is_left_to_trusted(broker, job))
+        return false;
+    if (gm_key_public_equal(&request->key, &job->segments.first.key))
         return false;
     /* A trusted worker stays free for the work that nobody else may do. */
     if (prefers_provider(broker, job, request) && waited_ms < gm_broker_silence_ms(&broker->config))

@@ -26,6 +26,7 @@
 #include "roles/broker/state/segment/provenance.h"
 #include "roles/broker/state/segment/second_runs.h"
 #include "roles/broker/state/segment/unit.h"
+#include "roles/broker/state/segment/witness.h"
 #include "roles/broker/state/table.h"
 #include "roles/broker/state/trust.h"
 #include "verification/rules/length.h"
@@ -59,16 +60,25 @@ static enum gm_status results_keep(struct gm_broker *broker, struct gm_broker_jo
     return GM_OK;
 }
 
+/* `last_witness` is zeros unless witnesses confirm the segment. The job has already forgotten who
+   computed its last step. */
 static enum gm_status step_provenance_record(const struct gm_broker *broker,
                                              struct gm_broker_job *job,
-                                             const struct gm_broker_segment *segment)
+                                             const struct gm_broker_segment *segment,
+                                             const struct gm_key_public *last_witness)
 {
     for (uint32_t count = 1; count <= gm_broker_segment_done(segment); count++) {
         const uint32_t step = segment->plan.first + count - 1;
         const struct gm_segment_head head = gm_broker_segment_head(segment, count);
+        const struct gm_key_public witness = count < gm_broker_segment_done(segment)
+                                                 ? gm_broker_step_witness(broker, job, step)
+                                                 : *last_witness;
         GM_TRY(gm_broker_provenance_record(job, step, &head.state));
         GM_TRY(gm_broker_provenance_author_add(broker, job, step, &segment->lease->key, false));
-        if (!gm_broker_is_house(broker, &segment->lease->key))
+        assert(gm_broker_is_nobody(last_witness) || !gm_broker_is_nobody(&witness));
+        if (!gm_broker_is_nobody(last_witness))
+            GM_TRY(gm_broker_provenance_confirm(broker, job, step, &witness, true));
+        else if (!gm_broker_is_house(broker, &segment->lease->key))
             GM_TRY(gm_broker_run_is_vouched(broker, job, segment)
                        ? gm_broker_provenance_vouched_mark(job, step)
                        : gm_broker_provenance_unconfirmed_mark(job, step));
@@ -128,6 +138,10 @@ static void verification_record(struct gm_broker *broker, struct gm_broker_job *
     all->audits += changed ? segment->audits : 0;
     gm_broker_trust_add(gm_broker_worker_find(broker, &segment->lease->key),
                         gm_broker_segment_audited_flops(job, segment));
+    /* A stranger's segment is without a twin only if a witness has made its second run. */
+    if (segment->second == GM_BROKER_SECOND_NONE &&
+        gm_broker_needs_twin(broker, job, &segment->lease->key))
+        return;
     gm_broker_draw(broker, drawn, sizeof drawn);
     const uint64_t lot = gm_load_u64(drawn) % GM_PPM;
     const uint32_t owed_ppm = gm_broker_owed_ppm(broker, job);
@@ -159,6 +173,9 @@ static enum gm_status segment_steps_apply_to_job(struct gm_broker *broker,
                          !gm_broker_feeds_match_accepted(job, segment);
     const bool contradicts =
         repeated && changed && !gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step);
+    const struct gm_key_public witness = gm_broker_segment_matches_witness(broker, job, segment)
+                                             ? gm_broker_step_witness(broker, job, end - 1)
+                                             : (struct gm_key_public){};
     gm_broker_claim_forget(job);
     job->takeover.step_count = 0;
     if (contradicts)
@@ -169,7 +186,7 @@ static enum gm_status segment_steps_apply_to_job(struct gm_broker *broker,
     GM_TRY(
         gm_broker_job_leap(broker, job, end, (const struct gm_hash *)segment->roots.data, changed));
     GM_TRY(gm_broker_feed_answers_accept(broker, job, segment));
-    GM_TRY(step_provenance_record(broker, job, segment));
+    GM_TRY(step_provenance_record(broker, job, segment, &witness));
     verification_record(broker, job, segment, changed,
                         contradicts || refutes || gm_length_step_may_be_best(&job->recipe, end));
     /* Tasks are added again, since the job's last doubtful steps may have been cleared only now. */
@@ -250,8 +267,9 @@ static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_
     if (gm_broker_is_house(broker, &segment->lease->key))
         GM_TRY(gm_broker_lost_disputes_judge(broker, segment));
     segment->rechecks = gm_broker_job_repeats(job);
-    /* The operator may have stopped vouching for the key since its lease began. */
-    if (gm_broker_needs_twin(broker, job, &segment->lease->key))
+    /* Since its lease began, the key may have lost the operator's word, or its witness. */
+    if (gm_broker_needs_twin(broker, job, &segment->lease->key) &&
+        !gm_broker_segment_matches_witness(broker, job, segment))
         segment->second = GM_BROKER_SECOND_REQUIRED;
     return (gm_broker_unit(job)->chained ? segment_adopt : diloco_run_adopt)(broker, job, segment);
 }

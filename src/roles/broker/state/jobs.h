@@ -278,6 +278,9 @@ struct gm_broker_job {
     bool twins;
     /* Without such a list, strangers do not get the job if its broker is opened later. */
     bool members_only;
+    /* The most drawn pairs in shards. A job that was stored without this draws no first keys. */
+    uint64_t pairs_max;
+    bool native_only, allows_new_keys; /* These are as in SUBMIT (devices/cores.h). */
     char text[GM_WIRE_TEXT_MAX];       /* The reason why the job ended. */
     struct gm_broker_marks *marks;     /* The broker's list of changed objects. */
     struct gm_broker_job_index *index; /* The broker's index of jobs. */

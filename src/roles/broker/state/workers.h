@@ -116,7 +116,8 @@ struct gm_broker_slot {
     bool paid_only, has_hub; /* Copied from the last lease request. */
     /* The set of supported arithmetic profiles, from the last lease request (message/message.h). */
     uint64_t profiles;
-    uint64_t native; /* The profile that the device's tensor cores compute, from HELLO. */
+    uint64_t exits_mono_ms; /* The worker has announced this end in HELLO, unless it is 0. */
+    uint64_t native;        /* The profile that the device's tensor cores compute, from HELLO. */
     struct gm_op_set operations; /* The supported tensor operations, from the last request. */
     struct gm_broker_rest {
         /* A job that the device failed or declined, and is not offered for a while. */

@@ -60,6 +60,7 @@ struct gm_runner_config {
     const char *receipts; /* folder for lease, receipt and verdict tokens; NULL: not kept */
     const struct gm_log *log;
     const char *version, *build, *label; /* worker/worker.h */
+    uint64_t end_ms;                     /* likewise */
     uint64_t machine;                    /* names the process in PRESENCE */
     bool segments;                       /* it takes leases for many steps */
     enum gm_lie lie;                     /* a drill */

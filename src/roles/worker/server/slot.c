@@ -349,6 +349,7 @@ static enum gm_status hand_init(struct gm_slot *slot, uint32_t number, struct gm
         .version = config->version,
         .build = config->build,
         .label = config->label,
+        .end_ms = config->end_ms,
         .slot = config->slot_first + slot->number,
         .slot_first = config->slot_first,
         .offer = gm_slot_offer(slot),

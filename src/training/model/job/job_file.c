@@ -90,6 +90,11 @@ static enum gm_status verify_parse(struct gm_job *job, const json_t *object, str
          .offset = offsetof(struct gm_job_verify, samples),
          .min = 0,
          .max = 1024},
+        {.name = "pairs",
+         .kind = GM_FIELD_U64,
+         .offset = offsetof(struct gm_job_verify, pairs),
+         .min = 1,
+         .max = 4096},
     };
     if (object == NULL)
         return GM_OK;

@@ -564,14 +564,6 @@ uint64_t gm_composed_step_tokens(const struct gm_composed *composed)
            composed->recipe.tokens_per_sample;
 }
 
-bool gm_composed_has_twins(const struct gm_composed *composed)
-{
-    if (composed->job != NULL)
-        return gm_job_has_twins(composed->job);
-    return gm_profile_is_exact(composed->recipe.profile) &&
-           (composed->had_twins || gm_recipe_has_twins(&composed->recipe));
-}
-
 double gm_composed_real_share(const struct gm_composed *composed)
 {
     const struct gm_job_data *data = &composed->job->data;

@@ -131,6 +131,9 @@ double gm_composed_real_share(const struct gm_composed *composed);
 /* The operations of all the job's gradient tasks. */
 double gm_composed_training_operations(const struct gm_composed *composed);
 
+/* Whether the job is kept from GPUs that would emulate its profile. A job that was saved from
+   another broker is not. */
+bool gm_composed_is_native_only(const struct gm_composed *composed);
 /* As gm_job_has_twins. A job that was saved from another broker keeps its terms. */
 bool gm_composed_has_twins(const struct gm_composed *composed);
 

@@ -182,6 +182,9 @@ const struct gm_schema_field gm_broker_job_fields[] = {
     JOB(48, twins, BIT, .optional = true),
     JOB(50, members_only, BIT, .optional = true),
     JOB(51, fetched, BIT, .optional = true),
+    JOB(52, native_only, BIT, .optional = true),
+    JOB(53, allows_new_keys, BIT, .optional = true),
+    JOB(54, pairs_max, UINT, .optional = true),
     GM_SCHEMA_END,
 };
 

@@ -248,7 +248,8 @@ enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
     return GM_OK;
 }
 
-static bool is_distrusted(const struct gm_broker *broker, const struct gm_broker_author *author)
+bool gm_broker_author_is_distrusted(const struct gm_broker *broker,
+                                    const struct gm_broker_author *author)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &author->key);
     return worker != NULL && (worker->banned || worker->faults > author->faults);
@@ -266,7 +267,7 @@ struct gm_broker_standing_steps gm_broker_provenance_evaluate(
         steps.computed |= author->computed;
         steps.unverified |= author->unverified;
         by_strangers |= gm_broker_is_named_second(job, &author->key) ? 0 : author->unverified;
-        if (is_distrusted(broker, author)) {
+        if (gm_broker_author_is_distrusted(broker, author)) {
             steps.doubtful |= author->unverified;
             lost |= author->confirmed | author->confirmed_part;
         } else {
@@ -314,7 +315,7 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
         for (size_t j = 0; j < block->author_count; j++) {
             struct gm_broker_author *author = &block->authors[j];
             if ((key == NULL || gm_key_public_equal(&author->key, key)) &&
-                is_distrusted(broker, author))
+                gm_broker_author_is_distrusted(broker, author))
                 block_distrust(broker, job, block, author, &doubted);
         }
     }
@@ -323,11 +324,18 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
 
 /* ---- queries ---- */
 
-struct gm_hash gm_broker_provenance_root(const struct gm_broker_job *job, uint32_t step)
+const struct gm_broker_provenance *gm_broker_provenance_find(const struct gm_broker_job *job,
+                                                             uint32_t step)
 {
     int found;
     const size_t at = block_index(job, step, &found);
-    return found ? job->provenance[at]->roots[step % STEPS] : (struct gm_hash){{0}};
+    return found ? job->provenance[at] : NULL;
+}
+
+struct gm_hash gm_broker_provenance_root(const struct gm_broker_job *job, uint32_t step)
+{
+    const struct gm_broker_provenance *block = gm_broker_provenance_find(job, step);
+    return block != NULL ? block->roots[step % STEPS] : (struct gm_hash){{0}};
 }
 
 /* A checkpoint of the step is preferred to the recorded root, since a migrated job may lack its

@@ -71,6 +71,12 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
                                                        struct gm_broker_job *job,
                                                        const struct gm_key_public *key);
 
+/* Returns the block with the step, or NULL. */
+const struct gm_broker_provenance *gm_broker_provenance_find(const struct gm_broker_job *job,
+                                                             uint32_t step);
+/* Whether the author has been banned or found wrong since. */
+bool gm_broker_author_is_distrusted(const struct gm_broker *broker,
+                                    const struct gm_broker_author *author);
 /* Returns whether the recorded step used a result of this key. */
 bool gm_broker_step_computed_by(const struct gm_broker_job *job, uint32_t step,
                                 const struct gm_key_public *key);

@@ -204,9 +204,11 @@ enum {
    (devices/pairs.h). */
 struct gm_broker_pair {
     struct gm_key_public key;
-    struct gm_key_public second; /* The key that repeats this one's results, or zeros. */
-    bool drawn;                  /* The key is one of the job's drawn checkers. */
-    uint32_t served_count;       /* This many keys have it as their second. */
+    struct gm_key_public second;  /* The key that repeats this one's results, or zeros. */
+    struct gm_key_public partner; /* The other key of its drawn pair, or zeros. */
+    bool drawn;                   /* The key is one of the job's drawn checkers. */
+    bool hosts;                   /* This checker repeats the results of keys without a seat. */
+    uint32_t served_count;        /* This many keys have it as their second. */
     /* The oldest step in which a result of the key waits for its second, or UINT32_MAX. */
     uint32_t waiting_step, waiting_step_before;
     uint64_t waiting_mono_ms; /* When `waiting_step` last changed. */
@@ -227,6 +229,14 @@ struct gm_broker_second_key {
     } strikes[GM_BROKER_KEYS_NOTED]; /* The workers whose second runs have failed, newest first. */
     struct gm_broker_pair **pairs;   /* sorted by key */
     size_t pair_count, pair_capacity;
+};
+
+/* The worker that computes the segments of a job with twins (devices/first_key.h). */
+struct gm_broker_first_key {
+    struct gm_key_public key;     /* All zeros if any key may. */
+    struct gm_key_public witness; /* The key that it was drawn to confirm, or zeros. */
+    bool awaits_keys;       /* No key may yet, since the draw waits for known keys to reconnect. */
+    uint64_t ready_mono_ms; /* When the key last had a segment, or waited for work. */
 };
 
 enum gm_broker_claim_phase {
@@ -257,6 +267,7 @@ struct gm_broker_segmenting {
     size_t count, capacity;
 
     /* The members below are not stored, and are lost in a restart. */
+    struct gm_broker_first_key first;
     struct gm_recipe inner; /* A DiLoCo job's inner recipe, as a view (gm_broker_segment_recipe). */
     uint64_t evidence_bytes;   /* The average size of an audit's evidence, or 0 if unknown. */
     uint64_t progress_mono_ms; /* when a segment last committed a step or was adopted */
@@ -279,6 +290,9 @@ struct gm_broker_segmenting {
         enum gm_mode mode;
         /* The expected time of a step in shards and on one device, or 0 if unknown. */
         double shards_ms, alone_ms;
+        uint32_t emulating_count; /* This many GPUs are passed over (devices/cores.h). */
+        bool new_keys_wait;
+        bool has_seats;  /* Only the keys of drawn pairs compute shards (devices/pairs.h). */
         bool replayable; /* A trusted worker can replay a shard quickly enough. */
         /* The least gm_broker_provider_shard_ms of any device, or 0 if none has one. */
         double provider_shard_ms;
