@@ -87,6 +87,36 @@ class Case(unittest.TestCase):
         self.assertEqual(run.returncode, 9)
 
 
+def nan_write(path, tensor, index):
+    data = bytearray(pathlib.Path(path).read_bytes())
+    size = int.from_bytes(data[:8], "little")
+    entry = next(e for name, e in json.loads(data[8 : 8 + size]).items() if tensor in name)
+    at = 8 + size + entry["data_offsets"][0] + index
+    data[at : at + 4] = b"\xff" * 4
+    pathlib.Path(path).write_bytes(data)
+
+
+class Merging(Case):
+    def test_an_adapter_with_nan_is_not_merged(self):
+        job()
+        self.train("ours")
+        os.mkdir("adapter")
+        for name in ("adapter_config.json", "adapter_model.safetensors"):
+            shutil.copy(f"ours/{name}", "adapter")
+        nan_write("adapter/adapter_model.safetensors", "lora_B", 0)
+        self.run_("merge", "adapter", "--out", "merged", code=3)
+        self.saw("NaN")
+        self.assertFalse(os.path.exists("merged/model.safetensors"))
+
+    def test_a_base_with_nan_in_an_unused_row_is_not_merged_and_the_training_is_kept(self):
+        job()
+        nan_write("base/model.safetensors", "embed_tokens", 2 * WIDTH * 262)
+        self.train("whole", "--merge", code=3)
+        self.saw("embed_tokens", "NaN")
+        self.assertFalse(os.path.exists("whole/model.safetensors"))
+        self.assertTrue(os.path.exists("whole/adapter_model.safetensors"))
+
+
 class Continuing(Case):
     def test_another_quantization_is_named(self):
         job(model={"quantize": "nf4"})

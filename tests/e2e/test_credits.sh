@@ -17,6 +17,7 @@ worker_start greedy --min-price 1000001
 
 ask credit "$dir/requester.key.pub" 5 2>"$dir/refused.txt" && fail "a requester made credits"
 grep -q "only the operator" "$dir/refused.txt" || fail "the refusal says: $(cat "$dir/refused.txt")"
+operate credit "$dir/requester.key.pub" 1 --note "$(printf %064d 0)" 2>&1 | grep -q '64 bytes' || fail "a long note is cut"
 operate credit "$dir/requester.key.pub" 100.5 --note "invoice <17>" >/dev/null || fail "no credits came in"
 ask submit "$dir/paid.json" --budget 101 2>"$dir/refused.txt" && fail "more was spent than there is"
 grep -q '100.5 pearls are available' "$dir/refused.txt" || fail "the refusal says: $(cat "$dir/refused.txt")"

@@ -36,9 +36,9 @@ if ! command -v curl >/dev/null || ! /sbin/ldconfig -p | grep -q libmicrohttpd; 
 echo short >"$dir/short"
 "$gradmill" broker --open --key "$dir/broker.key" --dir "$dir/other" --listen tcp://127.0.0.1:0 --house "$dir/house.key.pub" \
     --http 192.0.2.1:0 --http-token "$dir/short" 2>&1 | grep -q 'at least 16 characters' || fail "a short token guards a public page"
-broker_start --price 0 --currency credits --http 127.0.0.1:0 --http-token "$dir/token" --public-log
-until_true grep -q 'warn.*new terms.*0 credits per TFLOPS-hour' "$dir/broker.log"
-ask account | grep -q 'euros available' || fail "the currency changed before the terms did"
+broker_start --price 0 --http 127.0.0.1:0 --http-token "$dir/token" --public-log
+until_true grep -q 'warn.*new terms.*0 euros per TFLOPS-hour' "$dir/broker.log"
+ask account | grep -q 'euros available' || fail "the currency is not kept"
 page=$(text_field page <"$dir/broker.log" | sed 's,\(http://[^/]*\).*,\1,')
 curl -s --noproxy '*' -i "$page/log/vkey" >"$dir/answer.txt"
 grep -q '^HTTP/1.1 200' "$dir/answer.txt" || fail "the log is not public"

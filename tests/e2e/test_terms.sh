@@ -1,5 +1,5 @@
 #!/bin/sh
-# Tests that a broker keeps its terms and storage options unless they are given, and a paid job until
+# Tests that a broker keeps its terms and storage options unless they are given, and a job until
 # it is fetched. The same must hold for a saved store of version 21.
 # shellcheck source=tests/e2e/market.sh
 . tests/e2e/market.sh
@@ -35,6 +35,8 @@ broker_start --price 1000 --fee 10% --keep-jobs 3d --disk 300KiB --pays-on $cont
 operate credit "$dir/requester.key.pub" 100 >/dev/null 2>&1 || fail "no credits"
 finish KILL broker
 start_refused 'ran with --log'
+start_refused 'has entries in credits' --log "$dir/log" --currency yen
+start_refused 'no host' --log "$dir/log" --address 'tcp://a`id`:7700'
 broker_start --log "$dir/log"
 worker_start house
 job=$(ask submit "$dir/job.json" --budget 10 --json 2>/dev/null | text_field job)
@@ -64,7 +66,7 @@ finish TERM broker
 rm -r "$dir/broker"
 tar -xJf tests/stored/store21-earned.txz -C "$dir" --no-same-owner
 broker_start --fee 50% --notice 0
-until_true terms_have "\"fee_ppm\":500000,.*\"next\":null,.*$contract:$token"
+until_true terms_have "\"fee_ppm\":100000,.*\"next\":{[^}]*\"fee_ppm\":500000,.*$contract:$token"
 operate account "$dir/a.key.pub" --json | grep -qF "$(cat "$dir/net")," || fail "the stored pay has lost its fee"
 operate account "$dir/a.key.pub" | tr '\n' ' ' | tr -s ' ' | grep -q 'can be replaced' || fail "the stored address is final"
 job=$(ask status --json | text_field job | head -n 1)

@@ -51,9 +51,6 @@ static enum gm_status address_choose(struct up *up, struct gm_error *err)
     else
         gm_text_append(up->address, sizeof up->address, "%s",
                        given != NULL ? given : up->processes.listening);
-    /* The address will be printed between single quotes in a shell command. */
-    if (strpbrk(up->address, "' \t\n") != NULL)
-        return gm_error_set(err, GM_USAGE, "--address: expected tcp://HOST:PORT");
     const enum gm_status status = gm_address_list_check(up->address, err);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "--address");
 }

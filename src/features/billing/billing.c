@@ -12,6 +12,7 @@
 #include "foundations/settlement/contract.h"
 #include "foundations/settlement/payout_list.h"
 #include "foundations/trust/token/token_payout.h"
+#include "foundations/trust/token/token_posting.h"
 #include "roles/client/account/members.h"
 #include "roles/client/order.h"
 #include "roles/client/terms.h"
@@ -44,6 +45,9 @@ enum gm_status gm_billing_credits_move(struct gm_buyer *buyer, struct gm_error *
         return gm_billing_payments_book(buyer, err);
     if (buyer->operand == NULL)
         return gm_error_set(err, GM_USAGE, "the key is NULL");
+    if (note != NULL && strlen(note) >= GM_POSTING_NOTE_SIZE)
+        return gm_error_set(err, GM_USAGE, "--note has %zu bytes, and an entry holds %d",
+                            strlen(note), GM_POSTING_NOTE_SIZE - 1);
     GM_TRY(gm_market_key_find(&buyer->market, buyer->operand, &key, err));
     GM_TRY(gm_text_credits("AMOUNT", buyer->value, &credit->nano, err));
     memcpy(credit->key, key.bytes, GM_KEY_BYTES);

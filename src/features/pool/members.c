@@ -196,13 +196,10 @@ gradmill_status gm_broker_members_call(gradmill_context *context, gradmill_broke
 /* Validates the broker's addresses, which go between quotes in a command that people paste. */
 static enum gm_status address_check(struct gm_call *call, const char *list, struct gm_error *err)
 {
-    char address[GM_ADDRESS_CHARS], host[GM_ADDRESS_CHARS] = "", port[GM_ADDRESS_CHARS];
-    if (strlen(list) >= GM_ADDRESSES_CHARS || strpbrk(list, "' \t\n") != NULL)
-        return gm_error_set(err, GM_USAGE, "--address: expected tcp://HOST:PORT");
-    while (list != NULL) {
+    char address[GM_ADDRESS_CHARS];
+    GM_TRY(gm_address_list_check(list, err));
+    while (list != NULL)
         list = gm_address_first(list, address);
-        GM_TRY(gm_address_split(address, host, port, err));
-    }
     if (gm_addresses_widest_reach(address) == GM_REACH_MACHINE)
         gm_call_log(call, GM_LOG_INFO,
                     "%s works only on this machine; --address names the broker as others reach it",

@@ -50,6 +50,10 @@ static enum gm_status tcp_split(const char *address, char host[static GM_ADDRESS
         return gm_error_set(err, GM_USAGE, "\"%s\" names no machine, as tcp://127.0.0.1:7700 does",
                             address);
     (void)snprintf(host, GM_ADDRESS_CHARS, "%.*s", chars, first + brackets);
+    /* Invitations and pages print addresses in commands that others paste into a shell. */
+    if (host[strspn(host, GM_ALPHANUMERIC ".-_:%")] != '\0')
+        return gm_error_set(err, GM_USAGE, "\"%s\" has a character that no host's name has",
+                            address);
     return GM_OK;
 }
 

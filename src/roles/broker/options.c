@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "foundations/base/mem.h"
 #include "roles/broker/billing/terms.h"
 #include "roles/broker/state/records/record.h"
 #include "roles/broker/state/records/schemas.h"
@@ -18,6 +19,7 @@ static const struct gm_schema_field stored_fields[] = {
     STORED(3, recheck_checkpoints),
     STORED(4, notice_ms),
     GM_SCHEMA_FIELD(struct gm_broker, 5, draft, &gm_broker_blob_type, .optional = true),
+    GM_SCHEMA_FIELD(struct gm_broker, 6, promised_unix_ms, &gm_schema_uint, .optional = true),
     GM_SCHEMA_END,
 };
 
@@ -128,7 +130,8 @@ static enum gm_status options_put(const struct gm_broker *broker, struct gm_brok
     struct gm_broker_config defaults;
     struct gm_buf value;
     gm_broker_config_init(&defaults);
-    if (stored_options_equal(&broker->stored, &defaults) && broker->draft.size_bytes == 0)
+    if (stored_options_equal(&broker->stored, &defaults) && broker->draft.size_bytes == 0 &&
+        broker->promised_unix_ms == 0)
         return drops ? gm_broker_out_drop(out, key) : GM_OK;
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
     gm_schema_put(stored_fields, broker, &value);
@@ -152,6 +155,11 @@ enum gm_status gm_broker_options_store(struct gm_broker *broker)
     gm_buf_fini(&draft);
     if (status != GM_OK || (same && stored_options_equal(&broker->stored, &broker->wanted)))
         return status;
+    if (broker->ledger.book.terms.size_bytes != 0 &&
+        broker->wanted.notice_ms < broker->stored.notice_ms)
+        broker->promised_unix_ms =
+            gm_u64_max(broker->promised_unix_ms,
+                       gm_u64_saturating_add(broker->event->now.unix_ms, broker->stored.notice_ms));
     options_copy(&broker->stored, &broker->wanted, UINT32_MAX, false);
     GM_TRY(options_put(broker, broker->out, true));
     return gm_broker_ledger_revision_bump(broker);

@@ -110,7 +110,7 @@ static enum gm_status witness_read(struct gm_site_policy *policy, const json_t *
 
 /* Reads the columns and their ranges, as in {"temperature": [0, 120], ...}. Their order is the
    order of the model's inputs. */
-static enum gm_status columns_read(struct gm_site_policy *policy, const json_t *object,
+static enum gm_status columns_read(struct gm_site_policy *policy, const json_t *object, bool stored,
                                    struct gm_error *err)
 {
     struct gm_site_columns *columns = &policy->columns;
@@ -128,9 +128,13 @@ static enum gm_status columns_read(struct gm_site_policy *policy, const json_t *
     {
         const double low = json_number_value(json_array_get(range, 0));
         const double high = json_number_value(json_array_get(range, 1));
-        if (json_array_size(range) != 2 || !isfinite(high - low) || !(low < high))
+        /* A stored card was made with 0 for a bound that is no number. */
+        const bool numbers = stored || (json_is_number(json_array_get(range, 0)) &&
+                                        json_is_number(json_array_get(range, 1)));
+        if (json_array_size(range) != 2 || !numbers || !isfinite(high - low) || !(low < high))
             return gm_json_fail(policy->doc, "columns", GM_INVALID, err,
-                                "%.80s: expected [lowest, highest], as 0 and 120", name);
+                                "%.80s: expected the numbers [lowest, highest], as 0 and 120",
+                                name);
         columns->inputs[columns->count++] = (struct gm_site_column){name, low, high};
     }
     return GM_OK;
@@ -151,7 +155,7 @@ static enum gm_status columns_read(struct gm_site_policy *policy, const json_t *
         .name = #name_, .kind = GM_FIELD_NODE, .offset = offsetof(struct fields, name_)            \
     }
 
-static enum gm_status fields_read(struct gm_site_policy *out, struct gm_error *err)
+static enum gm_status fields_read(struct gm_site_policy *out, bool stored, struct gm_error *err)
 {
     static const struct gm_field fields[] = {
         REAL(epsilon, 1e-3, 20, true),
@@ -184,7 +188,7 @@ static enum gm_status fields_read(struct gm_site_policy *out, struct gm_error *e
     if (!gm_card_name_valid(out->budget))
         return gm_json_fail(out->doc, "budget", GM_INVALID, err,
                             "expected up to 32 letters, digits, \"-\" and \"_\"");
-    GM_TRY(columns_read(out, read.columns, err));
+    GM_TRY(columns_read(out, read.columns, stored, err));
     GM_TRY(programs_read(out, read.programs, err));
     GM_TRY(keys_read(out->doc, &buyers_field, read.buyers, &out->buyers, &out->buyer_count, err));
     GM_TRY(keys_read(out->doc, &peers_field, read.peers, &out->peers, &out->peer_count, err));
@@ -202,7 +206,7 @@ static enum gm_status policy_load(const char *path, bool stored, struct gm_site_
     GM_TRY(gm_json_load(path, &out->doc, err));
     if (stored)
         (void)json_object_del(out->doc->root, "allow_secagg_v1");
-    enum gm_status status = fields_read(out, err);
+    enum gm_status status = fields_read(out, stored, err);
     if (status == GM_OK && !stored && out->buyer_count == 0)
         status = gm_json_fail(out->doc, "buyers", GM_INVALID, err,
                               "is missing: list the public keys whose jobs may use the dataset");

@@ -16,6 +16,7 @@
 enum { GROUP_STEPS = 50, EVIDENCE_BYTES = 1000, TASKS_MAX = 16 };
 
 enum gm_segments_policy market_segments = GM_SEGMENTS_ALWAYS;
+uint64_t market_price = PRICE;
 bool market_restricts;
 int market_second, market_waiting;
 
@@ -41,7 +42,7 @@ void market_open(struct market *market, const struct gm_lab_options *options, ui
     gm_lab_init(&market->story.lab, options);
     cr_assert_leq(market->story.lab.recipe.state_count, STATE_MAX);
     gm_desk_init(desk);
-    desk->config.price = PRICE;
+    desk->config.price = market_price;
     desk->config.segments = market_segments;
     gm_desk_restart(desk);
     memcpy(credit.credit.key, desk->keys[BUYER].public_key.bytes, GM_KEY_BYTES);

@@ -47,6 +47,7 @@ struct run {
 
 extern enum gm_segments_policy market_segments; /* the next broker's policy; ALWAYS by default */
 extern bool market_restricts;                   /* If set, the next job admits only worker FIRST. */
+extern uint64_t market_price;                   /* the next broker's price; PRICE by default */
 extern int market_waiting; /* a worker that connects before the next job is submitted, or 0 */
 extern int market_second;  /* the worker that the buyer names to repeat all steps, or 0 */
 

@@ -38,6 +38,7 @@ static void terms_change(void)
 {
     desk->config.notice_ms = 0;
     gm_desk_restart(desk);
+    desk->broker->stored.notice_ms = 0; /* as if it had never promised more */
     gm_desk_tick(desk, 1);
 }
 

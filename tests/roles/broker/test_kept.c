@@ -1,4 +1,4 @@
-/* Tests what a broker keeps: its terms and storage options over a restart, and a paid result until
+/* Tests what a broker keeps: its terms and storage options over a restart, and a result until
    it is fetched. */
 #include "gm_test.h"
 
@@ -70,6 +70,41 @@ Test(kept, a_result_that_nobody_fetches_goes_after_90_days)
     cr_assert_not_null(market_job(&market));
     market_sleep(&market, 2);
     cr_assert_null(market_job(&market));
+}
+
+Test(kept, a_result_that_cost_nothing_waits_for_its_fetch_too)
+{
+    const struct gm_lab_options options = market_options(STEPS);
+    struct run run;
+    market_price = 0;
+    market_open(&market, &options, 0);
+    desk->roomy = true;
+    market_establish(&market, FIRST, 1);
+    while (run_await(&market, FIRST, &run))
+        run_deliver(&market, &run);
+    cr_assert_eq(market_earned(&market, FIRST), 0);
+    market_sleep(&market, 30);
+    cr_assert_eq(days_left(), 60);
+}
+
+Test(kept, a_shorter_notice_does_not_hasten_new_terms)
+{
+    paid_job_finish();
+    const uint32_t fee_ppm = desk->broker->config.fee_ppm;
+    desk->config.notice_ms = 0;
+    gm_desk_restart(desk);
+    gm_desk_tick(desk, 0);
+    gm_desk_tick(desk, GM_DAY_MS / 2);
+    desk->config.fee_ppm = 900000;
+    gm_desk_restart(desk);
+    gm_desk_tick(desk, GM_DAY_MS / 2 - 60000);
+    cr_assert_eq(desk->broker->config.fee_ppm, fee_ppm);
+    gm_desk_tick(desk, 120000);
+    cr_assert_eq(desk->broker->config.fee_ppm, 900000);
+    desk->config.fee_ppm = 0;
+    gm_desk_restart(desk);
+    gm_desk_tick(desk, 1000);
+    cr_assert_eq(desk->broker->config.fee_ppm, 0, "the old notice has passed");
 }
 
 Test(kept, a_full_disk_leaves_it_only_the_week)

@@ -152,6 +152,8 @@ Test(site_sum_run, a_policy_that_cannot_be_met_is_refused)
         {"\"min_sites\": 3", "needs \"peers\""},
         {"\"allow_secagg_v1\": true", "allow_secagg_v1"},
         {"\"min_sites\": 2", "3 to 64"},
+        {"\"columns\": {\"celsius\": [\"-40\", 90]}", "celsius: expected the numbers"},
+        {"\"columns\": {\"celsius\": [null, 90]}", "celsius: expected the numbers"},
         {"\"min_sites\": 4", "at most 3"},
     };
     const uint8_t seed[GM_KEY_SIZE] = {1};

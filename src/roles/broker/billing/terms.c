@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "foundations/base/mem.h"
 #include "foundations/base/money.h"
 #include "foundations/base/text.h"
 #include "foundations/tlog/assent.h"
@@ -160,6 +161,21 @@ enum gm_status gm_broker_terms_last_read(const struct gm_broker *broker, struct 
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "the stored terms are damaged");
 }
 
+/* A currency that has been announced already may still take effect. */
+enum gm_status gm_broker_currency_check(const struct gm_broker *broker, struct gm_error *err)
+{
+    const char *wanted = broker->wanted.currency;
+    struct gm_terms_token newest;
+    if (broker->ledger.book.terms.size_bytes == 0 || broker->ledger.book.next == 0 ||
+        strcmp(wanted, broker->config.currency) == 0 ||
+        (newest_terms_read(broker, &newest) == GM_OK && strcmp(wanted, newest.terms.currency) == 0))
+        return GM_OK;
+    return gm_error_set(err, GM_USAGE,
+                        "--currency: the ledger has entries in %s, and another name would change "
+                        "every past statement; start a new broker for another currency",
+                        broker->config.currency);
+}
+
 enum gm_status gm_broker_terms_draft(const struct gm_broker *broker,
                                      const struct gm_broker_config *defaults, struct gm_buf *out)
 {
@@ -260,7 +276,9 @@ enum gm_status gm_broker_terms_tick(struct gm_broker *broker)
         GM_TRY(missing_signatures_warn(broker, lacking));
     else if (changes)
         GM_TRY(terms_change(broker, &wanted,
-                            begins ? now_s : now_s + broker->config.notice_ms / 1000));
+                            begins ? now_s
+                                   : gm_u64_max(now_s + broker->config.notice_ms / 1000,
+                                                broker->promised_unix_ms / 1000)));
     GM_TRY(terms_read(&broker->ledger.book.terms_next, &next));
     return broker->ledger.book.terms_next.size_bytes != 0 && next.from_s <= now_s
                ? terms_activate(broker, &next.terms)

@@ -43,5 +43,8 @@ void gm_broker_price_tick(struct gm_broker *broker);
    and twice the day's first price. */
 uint64_t gm_broker_price_next(uint64_t price, uint64_t day_price,
                               const struct gm_broker_epoch *epoch);
+/* Refuses a start that would rename the currency of the ledger's entries. */
+enum gm_status gm_broker_currency_check(const struct gm_broker *broker,
+                                        struct gm_error *err) GM_MUST_USE;
 
 #endif

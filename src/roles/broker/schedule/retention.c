@@ -19,7 +19,7 @@ enum { EVICT_EVERY_MS = 60000 };
 
 static bool awaits_fetch(const struct gm_broker_job *job)
 {
-    return !job->fetched && job->step > 0 && gm_broker_job_cost_nano(job) > 0;
+    return !job->fetched && job->step > 0;
 }
 
 uint64_t gm_broker_job_kept_ms(const struct gm_broker *broker, const struct gm_broker_job *job)

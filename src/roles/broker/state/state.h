@@ -23,6 +23,7 @@ struct gm_broker {
     struct gm_broker_config wanted; /* as it was started */
     struct gm_broker_config stored; /* only its kept options (options.h) */
     struct gm_broker_text draft;    /* kept terms that were never announced (billing/terms.h) */
+    uint64_t promised_unix_ms;      /* Terms hold until then, by a notice that was shortened. */
     struct gm_key_public operators[GM_TERMS_OPERATORS_MAX];     /* of kept terms */
     char wanted_currency[GM_TERMS_CURRENCY_SIZE];               /* of kept terms */
     char currency[sizeof(((struct gm_terms *)NULL)->currency)]; /* of the terms that hold */

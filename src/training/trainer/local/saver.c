@@ -145,11 +145,24 @@ enum gm_status gm_saver_best_write(struct gm_saver *saver, struct gm_error *err)
     return saver->keep == 0 ? GM_OK : folder_write(saver, "best", err);
 }
 
+/* Publishes the adapter after a merge was refused, so that the training is not lost. */
+static enum gm_status adapter_rescue(struct gm_saver *saver, struct gm_error *err)
+{
+    const struct gm_error why = *err;
+    saver->merge = false;
+    GM_TRY(model_write(saver, true, err));
+    GM_TRY(gm_result_folder_publish(saver->folder, &saver->notes.warnings, err));
+    return gm_error_set(err, why.status, "%s; %s has the adapter", why.text, saver->folder->out);
+}
+
 enum gm_status gm_saver_result_write(struct gm_saver *saver, struct gm_hash *params,
                                      struct gm_error *err)
 {
-    GM_TRY(model_write(saver, true, err));
+    const enum gm_status status = model_write(saver, true, err);
     *params = saver->params;
+    if (status == GM_INVALID && saver->merge)
+        return adapter_rescue(saver, err);
+    GM_TRY(status);
     return gm_result_folder_publish(saver->folder, &saver->notes.warnings, err);
 }
 

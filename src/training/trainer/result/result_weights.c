@@ -1,5 +1,6 @@
 #include "training/trainer/result/result_weights.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,6 +93,20 @@ static enum gm_status update_rounding_measure(const struct plan *plan, uint32_t 
     return status;
 }
 
+static enum gm_status finite_check(const struct piece *piece, const float *values,
+                                   struct gm_error *err)
+{
+    const uint64_t count = gm_tensor_count(&piece->desc);
+    unsigned finite = 1;
+    for (uint64_t i = 0; i < count; i++)
+        finite &= fabsf(values[i]) < INFINITY;
+    return finite ? GM_OK
+                  : gm_error_set(err, GM_INVALID,
+                                 "tensor \"%s\" would hold NaN or infinity, which comes from the "
+                                 "adapter or its base, so no merged model is written",
+                                 piece->name);
+}
+
 static enum gm_status merged_tensor_write(const struct plan *plan, const struct piece *piece,
                                           struct gm_safetensors_writer *writer,
                                           struct gm_error *err)
@@ -101,6 +116,8 @@ static enum gm_status merged_tensor_write(const struct plan *plan, const struct 
     if (data == NULL)
         return gm_error_no_memory_for(err, "a model's weights");
     enum gm_status status = gm_pretrained_read(plan->merged, piece->target, data, err);
+    if (status == GM_OK)
+        status = finite_check(piece, data, err);
     if (status == GM_OK && plan->rounding != NULL)
         status = update_rounding_measure(plan, piece->target, data, err);
     if (status == GM_OK)

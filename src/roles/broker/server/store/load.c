@@ -6,6 +6,7 @@
 #include "foundations/base/file.h"
 #include "foundations/base/mem.h"
 #include "foundations/base/os/clock.h"
+#include "roles/broker/billing/terms.h"
 #include "roles/broker/server/state.h"
 
 enum { LOAD_AGAIN_MS = 200 };
@@ -109,6 +110,8 @@ static enum gm_status broker_load(struct gm_broker_runner *runner, struct gm_err
     enum gm_status status = gm_broker_store_load(runner->store, broker, err);
     if (status == GM_OK)
         status = gm_broker_load_finish(broker, gm_broker_time_now(), err);
+    if (status == GM_OK)
+        status = gm_broker_currency_check(broker, err);
     if (status != GM_OK) {
         gm_broker_free(broker);
         return status;
