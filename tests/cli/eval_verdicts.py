@@ -55,7 +55,7 @@ def a_parent_is_used_only_with_its_digest():
     def is_bare(*words):
         result, said = judged("second", "test.jsonl", *words)
         assert "does not judge the last stage" in said and "last stage" in result["summary"]
-        return (result["baseline"], result["verdict"]) == ("base", "better")
+        return (result["baseline"], result["verdict"]) == ("base", "better" if words else None)
 
     assert is_bare("--base", "base")
     os.rename("first", "kept")
@@ -65,6 +65,13 @@ def a_parent_is_used_only_with_its_digest():
     assert is_bare()
     shutil.rmtree("first")
     os.rename("kept", "first")
+
+
+def records_of_the_training_data_give_no_verdict():
+    result = evaluate("first", write("seen.jsonl", chats([*range(15), *range(100, 105)])))
+    assert result["verdict"] is None and "training data" in result["summary"]
+    result = evaluate("first", write("seen.jsonl", chats([*range(5), *range(100, 115)])))
+    assert result["verdict"] == "better" and "5 of the 20" in result["summary"]
 
 
 def a_dpo_stage_has_the_figures_of_its_log():
@@ -272,6 +279,7 @@ def a_pipe_is_read_as_its_file():
 tiny.model("base")
 a_second_stage_is_compared_with_the_first()
 a_parent_is_used_only_with_its_digest()
+records_of_the_training_data_give_no_verdict()
 a_dpo_stage_has_the_figures_of_its_log()
 a_whole_model_is_compared_with_its_starting_weights()
 another_model_never_changes_the_result()

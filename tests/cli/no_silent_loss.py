@@ -117,6 +117,21 @@ class Merging(Case):
         self.assertTrue(os.path.exists("whole/adapter_model.safetensors"))
 
 
+class Editing(Case):
+    def test_edited_weights_of_a_checkpoint_survive_overwrite(self):
+        job(train={"steps": 6, "save_every": 2})
+        self.train("run")
+        later = os.path.getmtime("run/checkpoint-4/checkpoint.json") + 5
+        edited, touched = (f"run/checkpoint-{n}/adapter_model.safetensors" for n in (2, 4))
+        mine = pathlib.Path(edited).read_bytes()[:-4] + b"mine"
+        pathlib.Path(edited).write_bytes(mine)
+        for path in edited, touched:
+            os.utime(path, (later, later))
+        self.train("run", "--overwrite", "--set", "train.seed=2")
+        kept = list(pathlib.Path("run").glob("*.kept*/adapter_model.safetensors"))
+        self.assertEqual([path.read_bytes() for path in kept], [mine])
+
+
 class Continuing(Case):
     def test_another_quantization_is_named(self):
         job(model={"quantize": "nf4"})

@@ -43,3 +43,21 @@ job_wait
 finish TERM house
 has_none house || fail "a worker that exits leaves the data of a finished job behind"
 say "ok: so does one that exits"
+
+worker_start house
+job_submit endless
+until_true job_at 1
+finish TERM house
+operate members add "$dir/requester.key.pub" >/dev/null 2>&1 || fail "the buyer is no member"
+finish TERM broker
+broker_start --closed --segments always
+worker_start house --no-segments
+key_make guest
+operate members add "$dir/guest.key.pub" --name guest --vouch >/dev/null 2>&1 || fail "the guest is no member"
+worker_start guest
+until_true has_data guest
+operate members remove guest >/dev/null 2>&1 || fail "the guest is not removed"
+wait "$(pid_of guest)" && fail "a removed worker has ended well"
+rm "$dir/guest.pid"
+has_none guest || fail "a removed worker keeps the data of a running job"
+say "ok: so does one that is removed"

@@ -252,15 +252,29 @@ static json_t *name_json(const char *name)
     return name != NULL ? gm_json_text(name, strlen(name)) : json_null();
 }
 
+/* A verdict would then be about another model's gain, or about what this one has learned by heart.
+   Whoever names the base with --base asks for the first. */
+static const char *withholding_reason(const struct run *run)
+{
+    const struct gm_eval *eval = &run->eval;
+    if (eval->hidden)
+        return "the labels are a placeholder such as -1";
+    if (run->baseline.misses_start && !gm_args_has(&eval->call->args, "--base"))
+        return "the adapter that the job's last stage began with was not found";
+    return has_baseline(run) && 2 * eval->counts.trained > eval->counts.examples
+               ? "most records are in the training data"
+               : NULL;
+}
+
 /* Writes the caveats that follow the verdict, so that scripts and people who read only the verdict
    also learn its limits. */
 static void caveat_write(struct run *run)
 {
     const struct gm_eval_counts *counts = &run->eval.counts;
     char *text = run->caveat;
-    if (run->eval.hidden) {
-        gm_text_append(text, CAVEAT_CHARS,
-                       "There is no verdict, because the labels are a placeholder such as -1.");
+    if (withholding_reason(run) != NULL) {
+        gm_text_append(text, CAVEAT_CHARS, "There is no verdict, because %s.",
+                       withholding_reason(run));
         return;
     }
     if (run->baseline.misses_start)
@@ -290,7 +304,7 @@ static enum gm_status summary_begin(struct run *run, struct gm_error *err)
                                                          : "loss",
         .baseline = run->baseline.words[0] != '\0' ? run->baseline.words : NULL,
         .caveat = run->caveat,
-        .withholds = eval->hidden,
+        .withholds = withholding_reason(run) != NULL,
         .answers = eval->source.asks};
     judging.reward_names = gm_call_reward_names(eval->call, &judging.reward_count);
     caveat_write(run);

@@ -368,6 +368,17 @@ void gm_data_sets_expire(struct gm_data_sets *sets, uint64_t now_unix_s)
         (void)news_exchange(sets, true);
 }
 
+static bool is_base(void *ctx, struct gm_data_set *set)
+{
+    (void)ctx;
+    return set->kind == GM_CACHED_BASE;
+}
+
+void gm_data_sets_purge(struct gm_data_sets *sets)
+{
+    entries_visit(sets, is_base, NULL);
+}
+
 struct idle_list {
     uint64_t quiet_unix_s, now_unix_s;
     struct gm_hash *roots;

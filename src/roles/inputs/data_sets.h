@@ -68,6 +68,8 @@ enum gm_status gm_data_sets_read(struct gm_data_sets *sets, const struct gm_tran
 /* Deletes everything but bases that has not been read for a week. It must be called often,
    since it also dates the reads since its last call. */
 void gm_data_sets_expire(struct gm_data_sets *sets, uint64_t now_unix_s);
+/* Deletes everything but bases at once. */
+void gm_data_sets_purge(struct gm_data_sets *sets);
 /* Lists the datasets that were neither read nor listed after `quiet_unix_s`, and returns their
    number. */
 size_t gm_data_sets_idle_list(struct gm_data_sets *sets, uint64_t quiet_unix_s, uint64_t now_unix_s,

@@ -99,6 +99,9 @@ static enum gm_status hand_step(struct gm_hand *hand, struct gm_worker_event *ev
     gm_hand_step(hand, event, &actions);
     if (!actions.end || actions.status == GM_OK)
         return GM_OK;
+    /* A broker that has banned or removed the key will never say that a job is over. */
+    if (actions.status == GM_REFUSED)
+        gm_data_sets_purge(&hand->slot->runner->data);
     if (actions.status != GM_UNAVAILABLE)
         return gm_error_set(err, actions.status, "%s", actions.text);
     /* Who took turns with it at the device has no more to wait for. */

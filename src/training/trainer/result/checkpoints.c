@@ -94,9 +94,19 @@ static uint64_t licence_bytes_sum(const char *folder)
     return sum;
 }
 
-/* Weights go by their name, since reading them at every rotation would cost more than saving them.
-   So does everything in a checkpoint without a record. What a desktop leaves in every folder that
-   it shows is not the user's. */
+static bool is_newer_than_note(const char *folder, const char *name)
+{
+    char path[GM_PATH_MAX];
+    struct gm_file_info file, note;
+    return gm_path_link_info(gm_path_make(path, folder, name), &file, NULL) != GM_OK ||
+           gm_path_link_info(gm_path_make(path, folder, gm_checkpoint_note_file), &note, NULL) !=
+               GM_OK ||
+           file.written_unix_s > note.written_unix_s;
+}
+
+/* Weights are read only if they were written after the note, since that would otherwise cost more
+   at every rotation than saving them. In a checkpoint without a record, files go by their name.
+   What a desktop leaves in every folder that it shows is not the user's. */
 static bool file_is_ours(const char *folder, const char *name, const struct gm_provenance *record)
 {
     if (strcmp(name, "README.md") == 0)
@@ -104,7 +114,8 @@ static bool file_is_ours(const char *folder, const char *name, const struct gm_p
     if (strcmp(name, gm_modelfile_name) == 0)
         return !gm_result_modelfile_is_users(folder);
     if (is_among(gm_subject_names, name))
-        return record->root == NULL || gm_pattern_matches("*.safetensors", name) ||
+        return record->root == NULL ||
+               (gm_pattern_matches("*.safetensors", name) && !is_newer_than_note(folder, name)) ||
                gm_result_record_lists(record, folder, name);
     return is_among(gm_result_licences, name) ||
            gm_text_word_find("provenance.json checkpoint.json sites.csv .DS_Store Thumbs.db",
