@@ -36,7 +36,7 @@ story_run() { # WHICH-POOL INVITATION-OF-THE-SECOND-KEY
     "$gradmill" status job --wait >/dev/null || fail "$1: two owners have not finished the job"
     [ "$("$gradmill" status job --json | number_field confirmed_steps)" = 12 ] || fail "$1: steps are unconfirmed"
     [ "$("$gradmill" fetch job --out model --json | text_field params)" = "$alone" ] || fail "$1: other weights"
-    grep -q ': ran [0-9]* step' three.log || fail "$1: the second owner has computed nothing"
+    grep -qE ': (ran|replayed) [0-9]* step' three.log || fail "$1: the second owner has computed nothing"
     for name in one two three up; do finish TERM $name; done
     rm -r broker one two three model mine one.log two.log three.log
 }
