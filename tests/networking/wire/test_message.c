@@ -270,7 +270,7 @@ Test(message, every_number_is_bounded_where_it_means_a_place)
 /* What a worker says of its devices, byte by byte. */
 Test(message, a_slot_and_its_profiles_have_known_bytes)
 {
-    static const uint8_t known[] = {0xb1, 0x00, 0x0a, 0x01, 0x62, 'g',  'm',  0x02, 0x08, 0x03,
+    static const uint8_t known[] = {0xb2, 0x00, 0x0a, 0x01, 0x62, 'g',  'm',  0x02, 0x08, 0x03,
                                     0x18, 0x40, 0x04, 0x05, 0x05, 0x0f, 0x06, 0x03, 0x07, 0x50,
                                     'd',  'e',  'v',  'i',  'c',  'e',  0,    0,    0,    0,
                                     0,    0,    0,    0,    0,    0,    0x08, 0x60};
