@@ -36,7 +36,7 @@ operate credit "$dir/requester.key.pub" 100 >/dev/null 2>&1 || fail "no credits"
 finish KILL broker
 start_refused 'ran with --log'
 start_refused 'has entries in credits' --log "$dir/log" --currency yen
-start_refused 'no host' --log "$dir/log" --address 'tcp://a`id`:7700'
+start_refused 'no host' --log "$dir/log" --address 'tcp://a;id:7700'
 broker_start --log "$dir/log"
 worker_start house
 job=$(ask submit "$dir/job.json" --budget 10 --json 2>/dev/null | text_field job)
