@@ -231,10 +231,12 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     request.submit.members_only = budget->members_only;
     request.submit.second = budget->second;
     request.submit.twins = gm_composed_has_twins(composed);
-    request.submit.pairs = composed->job != NULL ? composed->job->verify.pairs : 0;
     request.submit.native_only = gm_composed_is_native_only(composed);
-    request.submit.allows_new_keys =
-        request.submit.native_only && (composed->job->allowed & GM_CHECK_NEW_KEYS) != 0;
+    if (composed->job != NULL) {
+        request.submit.pairs = composed->job->verify.pairs;
+        request.submit.allows_new_keys =
+            request.submit.native_only && (composed->job->allowed & GM_CHECK_NEW_KEYS) != 0;
+    }
     request.submit.base = base_name(composed);
     /* The share of padding is unknown for a job from another broker, or one whose data comes
        later. */

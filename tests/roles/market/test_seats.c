@@ -92,7 +92,8 @@ static bool has_second_key(const struct gm_sim *sim)
 static bool forger_has_both(struct gm_sim *sim, bool *is_open)
 {
     const struct gm_broker_job *job = gm_sim_job(sim, 0);
-    bool may_be_first[1 + HONEST + FORGER_WEIGHTED + FORGER_NEW], first = false, second = false;
+    bool may_be_first[1 + HONEST + FORGER_WEIGHTED + FORGER_NEW] = {}, first = false,
+                                                     second = false;
     for (size_t i = 1 + HONEST; i < sim->market.machine_count; i++)
         may_be_first[i] = gm_broker_may_be_first(gm_sim_broker(sim), job, key_of(sim, i));
     *is_open = may_be_first[sim->market.machine_count - 1];
