@@ -193,7 +193,7 @@ struct gm_machine {
     bool shuns_disputes; /* The worker refuses every rerun for a dispute. */
     uint64_t profiles, segment_bytes;
     uint64_t claimed_flops_per_s;
-    enum gm_profile cores; /* its tensor cores, or 0 for those of the first job */
+    enum gm_profile cores; /* The card computes this profile natively. 0 means the first job's. */
     uint64_t honest_flops; /* total work of the tasks and steps computed without cheating */
     struct gm_sim_round round;
     uint64_t flops_per_s, up_bytes_per_s, down_bytes_per_s;

@@ -101,7 +101,7 @@ struct gm_worker_config {
     const char *version;  /* "0.1.0"; neither is owned */
     const char *build;    /* the version in HELLO; not owned; may be NULL */
     const char *label;    /* for the operator; likewise */
-    uint64_t end_ms;      /* monotonic: when the process exits; 0: never */
+    uint64_t end_ms;      /* The process exits at this monotonic time, unless it is 0. */
     uint32_t slot;        /* of the key: which of its devices this decides for... */
     uint32_t slot_first;  /* ...and which is the worker's first */
     struct gm_worker_offer offer;

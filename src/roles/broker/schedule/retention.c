@@ -3,7 +3,6 @@
 #include "foundations/base/mem.h"
 #include "foundations/base/os/clock.h"
 #include "foundations/base/text.h"
-#include "roles/broker/billing/budget.h"
 #include "roles/broker/jobs/checkpoints.h"
 #include "roles/broker/jobs/job_open.h"
 #include "roles/broker/schedule/requester.h"

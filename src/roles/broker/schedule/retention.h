@@ -1,5 +1,5 @@
 /* How long an ended job is kept. The period of --keep-jobs begins when the job ends, and again when
-   its owner first fetches it. A paid result waits longer for that fetch, while the disk has room.
+   its owner first fetches it. A result waits longer for that fetch, while the disk has room.
  */
 #ifndef GM_BROKER_SCHEDULE_RETENTION_H
 #define GM_BROKER_SCHEDULE_RETENTION_H

@@ -60,10 +60,10 @@ struct gm_runner_config {
     const char *receipts; /* folder for lease, receipt and verdict tokens; NULL: not kept */
     const struct gm_log *log;
     const char *version, *build, *label; /* worker/worker.h */
-    uint64_t end_ms;                     /* likewise */
-    uint64_t machine;                    /* names the process in PRESENCE */
-    bool segments;                       /* it takes leases for many steps */
-    enum gm_lie lie;                     /* a drill */
+    uint64_t end_ms;  /* The process exits at this monotonic time, unless it is 0. */
+    uint64_t machine; /* names the process in PRESENCE */
+    bool segments;    /* it takes leases for many steps */
+    enum gm_lie lie;  /* a drill */
     enum gm_lie_span lie_span;
     uint64_t lie_after;             /* this many tasks of a slot, which are honest */
     uint64_t price_min;             /* worker/worker.h */

@@ -74,7 +74,7 @@ struct gm_job_verify {
     double replay;    /* share of results that the house computes again */
     double replicate; /* share that is given to a second operator too */
     bool replicate_given;
-    uint64_t pairs;   /* of twins in shards, at most; 0: the default */
+    uint64_t pairs;   /* At most this many pairs of twins compute shards. 0 means the default. */
     uint64_t samples; /* tiles of every audit at least; 0: as many as the broker takes */
 };
 
